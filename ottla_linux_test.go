@@ -51,7 +51,8 @@ func uncache(t *testing.T, name string) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if vfs.Uncache(f, 0, 0); vfs.Cached(f, 0, 1) == 1 {
+	vfs.Uncache(f, 0, 0)
+	if vfs.Cached(f, 0, 1) == 1 {
 		t.Skip("this file system keeps its pages")
 	}
 }

@@ -381,7 +381,8 @@ func (l *floorLog) append(batch []byte, journal *floorJournal, flush bool) (int6
 	if _, err := l.file.WriteAt(batch, at); err != nil {
 		return 0, err
 	}
-	if journal.add(l.file, batch); flush {
+	journal.add(l.file, batch)
+	if flush {
 		if err := journal.flush(); err != nil {
 			return 0, err
 		}

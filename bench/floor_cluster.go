@@ -151,7 +151,8 @@ func (r *floorReplicator) await(p floorPosition, idle func() error) error {
 	if slices.ContainsFunc(r.followers, lacks) {
 		r.mu.Unlock()
 		err := idle()
-		if r.mu.Lock(); err != nil {
+		r.mu.Lock()
+		if err != nil {
 			return err
 		}
 	}

@@ -58,7 +58,8 @@ func (j *floorJournal) add(log *os.File, written []byte) {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.added++; len(written) <= min(entryBytes, frameBytes-len(j.frame)) {
+	j.added++
+	if len(written) <= min(entryBytes, frameBytes-len(j.frame)) {
 		j.frame, j.journaled[log] = append(j.frame, written...), true
 		return
 	}

@@ -36,7 +36,8 @@ func (l keyedLoad) consume(ctx context.Context, partitions int) (reads keyedRead
 			return l.poll(ctx, offsets, func(r *kgo.Record) {
 				mu.Lock()
 				defer mu.Unlock()
-				if reads.records++; r.Timestamp.After(l.from) {
+				reads.records++
+				if r.Timestamp.After(l.from) {
 					seen.latenciesMs = append(seen.latenciesMs, float32(msSince(r.Timestamp)))
 				}
 			})

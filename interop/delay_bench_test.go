@@ -41,7 +41,8 @@ func (b *delayBench) lateness(skip, n int, load func()) (late []time.Duration) {
 	done := make(chan error, 1)
 	go func() {
 		done <- watchJobs(ctx, b.nodes.Addrs(), func(value string) bool {
-			if skip--; skip < 0 {
+			skip--
+			if skip < 0 {
 				due, _ := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
 				late = append(late, time.Since(time.UnixMilli(due)).Round(time.Millisecond))
 			}

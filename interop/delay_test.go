@@ -126,7 +126,8 @@ func TestDelaysWhileLeadersAreKilled(t *testing.T) {
 	read["java"] = slices.DeleteFunc(strings.Split(out, "\n"), func(line string) bool { return line == "" || line[0] != '1' })
 	slices.Sort(sent)
 	for _, name := range []string{"franz-go", "librdkafka", "java"} {
-		if slices.Sort(read[name]); !slices.Equal(read[name], sent) {
+		slices.Sort(read[name])
+		if !slices.Equal(read[name], sent) {
 			t.Errorf("%s reads %d records, of which %d differ from each other; %d were sent: %v, %v", name, len(read[name]), len(slices.Compact(read[name])), len(sent), err, javaErr)
 		}
 	}

@@ -177,7 +177,8 @@ func TestLoginsBesideKafka(t *testing.T) {
 		{"plaintext on a TLS port", false, (*loginSide).withoutTLS},
 	} {
 		got, want := c.login(ottla), c.login(kafka)
-		if t.Logf("%s: %s", c.name, got); got != want || (got == loggedIn) != c.works {
+		t.Logf("%s: %s", c.name, got)
+		if got != want || (got == loggedIn) != c.works {
 			t.Errorf("%s:\nOttla %s\nKafka %s", c.name, got, want)
 		}
 	}

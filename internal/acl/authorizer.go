@@ -211,7 +211,8 @@ func (a *Authorizer) ProbeAny(c Caller, op Operation, t ResourceType) bool {
 			if !r.allows || !s.applies(&r) {
 				continue
 			}
-			if s.visitAll(&x[t], &c, r.name); s.deny == nil {
+			s.visitAll(&x[t], &c, r.name)
+			if s.deny == nil {
 				return true
 			}
 		}

@@ -66,7 +66,8 @@ func TestModel(t *testing.T) {
 				c, op := Caller{Principal: q.Principal, Host: netip.MustParseAddr(pick(r, "10.0.0.1", "::1"))}, max(q.Operation, Read)
 				may := func(name string) bool { return naive(all, a.AllowIfNoACL, c, op, q.Type, name) }
 				got := a.Authorize(c, op, q.Type, q.Name)
-				if answers[got]++; got != may(q.Name) {
+				answers[got]++
+				if got != may(q.Name) {
 					t.Fatalf("%d ACLs, round %d: %v on %s by %+v is %t", size, round, op, q.Name, c, got)
 				}
 				if size < 100 && a.ProbeAny(c, op, q.Type) != (may("z") || slices.ContainsFunc(all, func(b Binding) bool { return may(b.Name) || may(b.Name+"z") })) {

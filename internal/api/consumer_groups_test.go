@@ -49,12 +49,14 @@ func TestConsumerGroups(t *testing.T) {
 			leave := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 			leave.Group, leave.MemberID, leave.MemberEpoch = "g", "m", -1
 			left := ask[*kmsg.ConsumerGroupHeartbeatResponse](x, version, leave)
-			if wantCode(t, "leave", left.ErrorCode, protocol.None); left.MemberEpoch != -1 || *left.MemberID != "m" {
+			wantCode(t, "leave", left.ErrorCode, protocol.None)
+			if left.MemberEpoch != -1 || *left.MemberID != "m" {
 				t.Errorf("%+v", left)
 			}
 		})
 		bad := ask[*kmsg.ConsumerGroupHeartbeatResponse](x, 1, joinConsumer("", "m", "a"))
-		if wantCode(t, "no group", bad.ErrorCode, protocol.InvalidRequest); *bad.ErrorMessage != "GroupId can't be empty." {
+		wantCode(t, "no group", bad.ErrorCode, protocol.InvalidRequest)
+		if *bad.ErrorMessage != "GroupId can't be empty." {
 			t.Errorf("%q", *bad.ErrorMessage)
 		}
 	})

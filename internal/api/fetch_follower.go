@@ -48,7 +48,8 @@ func (h *Handler) fetchForFollower(ctx context.Context, r *Request, req *protoco
 func (f *followerFetch) release() {
 	clear(f.regions)
 	f.regions = f.regions[:0]
-	if f.response.Reset(); f.session.MostlyErrors() {
+	f.response.Reset()
+	if f.session.MostlyErrors() {
 		f.response = protocol.FetchResponse{}
 	}
 	f.session.Release()

@@ -117,7 +117,8 @@ func TestFollowerSession(t *testing.T) {
 		time.AfterFunc(time.Millisecond, func() { f.append(7) })
 		f.want(1000, "1 visited; 7: NONE hw 0 [v]")
 		f.at(7, 1)
-		if f.want(1000, "1 visited; 7: NONE hw 1 []"); time.Since(begin) != 501*time.Millisecond {
+		f.want(1000, "1 visited; 7: NONE hw 1 []")
+		if time.Since(begin) != 501*time.Millisecond {
 			t.Errorf("records must end a wait, and a high watermark must not: %v", time.Since(begin))
 		}
 		f.fetch(1000)
@@ -146,7 +147,8 @@ func TestFollowerSession(t *testing.T) {
 		f.at(3, 0)
 		f.want(1000, "1 visited; 3: NONE hw 0 []")
 		f.close()
-		if synctest.Wait(); x.h.Followers.Partitions() != 0 {
+		synctest.Wait()
+		if x.h.Followers.Partitions() != 0 {
 			t.Errorf("%d partitions are watched after the connection has ended", x.h.Followers.Partitions())
 		}
 	})
@@ -164,7 +166,8 @@ func TestFullResponseReadsOnlyWhatChanged(t *testing.T) {
 		queue := f.session.follower.session.Visited() // 1, 2, 3, 0
 		unchanged, changed := queue[1], queue[2]
 		unchanged.Read.LogEnd++ // a read would set it back
-		if f.want(1, "4 visited; 1: NONE hw 0 [v]"); unchanged.Read.LogEnd != 2 || changed.Read.LogEnd != 2 {
+		f.want(1, "4 visited; 1: NONE hw 0 [v]")
+		if unchanged.Read.LogEnd != 2 || changed.Read.LogEnd != 2 {
 			t.Errorf("log ends %d and %d, want 2 and 2", unchanged.Read.LogEnd, changed.Read.LogEnd)
 		}
 		f.want(1, "4 visited; 2: NONE hw 0 [v]")

@@ -48,7 +48,8 @@ func FuzzHandle(f *testing.F) {
 			return
 		}
 		// A fresh node when the old one has grown, or lost what the seeds name.
-		if runs++; x == nil || runs%1000 == 0 || x.controller.Image().NumTopics() > 100 || x.controller.Image().TopicByName("a") == nil {
+		runs++
+		if x == nil || runs%1000 == 0 || x.controller.Image().NumTopics() > 100 || x.controller.Image().TopicByName("a") == nil {
 			stop()
 			node = &outliving{TB: t}
 			x = newFixture(node, map[string]string{"ottla.durability": "page-cache"})

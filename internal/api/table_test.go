@@ -162,7 +162,8 @@ func TestWhoHoldsMemoryWhileWaiting(t *testing.T) {
 			go func() {
 				defer close(answered)
 				reply, err := find(c.req.Key()).Handle(x.h, ctx, r)
-				if x.must(err); reply.Release != nil {
+				x.must(err)
+				if reply.Release != nil {
 					reply.Release()
 				}
 			}()

@@ -25,7 +25,8 @@ func TestSampledTimeIsCharged(t *testing.T) {
 		h.Quotas.Follow(image, delta)
 		e, n := *find(int16(kmsg.Produce)), 0
 		e.Handle = func(*Handler, context.Context, *Request) (Reply, error) {
-			if n++; n%every == 0 {
+			n++
+			if n%every == 0 {
 				now += expensive
 			}
 			return Reply{}, nil

@@ -260,7 +260,8 @@ func (r *round) probe(ctx context.Context, object string, size int64, read func(
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.seen++; len(r.sample) < sampleSize {
+	r.seen++
+	if len(r.sample) < sampleSize {
 		r.sample = append(r.sample, sampled{object, read})
 	} else if i := r.random() % uint64(r.seen); i < sampleSize {
 		r.sample[i] = sampled{object, read}

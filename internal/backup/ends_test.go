@@ -86,7 +86,8 @@ func (m *model) act(actor int) {
 	switch w := writes[a.next]; {
 	case !m.committed(after), actor == 3 && a.n > m.actors[0].n+1:
 	case m.committed(w):
-		if a.next++; a.next == len(writes) {
+		a.next++
+		if a.next == len(writes) {
 			a.n, a.next = a.n+1, 0
 		}
 	case slices.Contains(m.logs[w.log].entries, w.entry):
@@ -191,7 +192,8 @@ func search(ctx context.Context, flaw string) (points int, _ error) {
 			m.run()
 		}
 		if ends, err := consistentEnds(ctx, m); err == nil {
-			if points++; m.check(ends) != nil {
+			points++
+			if m.check(ends) != nil {
 				return points, fmt.Errorf("seed %d: %w", seed, m.check(ends))
 			}
 		}
@@ -210,7 +212,8 @@ func TestEachRuleOfTheEndsIsNeeded(t *testing.T) {
 		"no hold", "expiry is ignored", "old metadata", "data before offsets", "schemas before data", "offsets before hold", "release before data",
 	} {
 		_, err := search(t.Context(), flaw)
-		if t.Logf("%s: %v", flaw, err); err == nil {
+		t.Logf("%s: %v", flaw, err)
+		if err == nil {
 			t.Errorf("the model finds nothing wrong with %s", flaw)
 		}
 	}

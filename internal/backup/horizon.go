@@ -74,7 +74,8 @@ func (s *Service) forgetHeads(limit int) {
 func (s *Service) headsOf(ctx context.Context, c *tier.Catalog, name point.Name, last bool) ([]extent.Head, error) {
 	s.mu.Lock()
 	heads, known := s.heads[headsKey{name, last}]
-	if s.mu.Unlock(); known {
+	s.mu.Unlock()
+	if known {
 		return heads, nil
 	}
 	names, wanted, err := []point.Name{name}, name, error(nil)

@@ -189,7 +189,8 @@ func (s *Service) attempt(f *filling, left []*replica.Leadership) (failures int)
 	s.o.Log.Warn("the restore of a topic is interrupted and will continue", "id", metadata.FormatUUID(f.id), "error", err)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f.failures++; f.failures > maxFailures || extent.IsDamage(err) || errors.Is(err, point.ErrNoPoint) {
+	f.failures++
+	if f.failures > maxFailures || extent.IsDamage(err) || errors.Is(err, point.ErrNoPoint) {
 		f.problem = err.Error()
 	}
 	return f.failures

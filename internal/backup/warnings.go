@@ -47,7 +47,8 @@ func RestoreWarnings(img *metadata.Image, static, current *config.Broker) (warni
 			restoring.Topics, restoring.Detail = append(restoring.Topics, at.Name), max(restoring.Detail, configs[config.RestoreProblem])
 		}
 	}
-	if slices.Sort(restoring.Topics); len(restoring.Topics) > 0 {
+	slices.Sort(restoring.Topics)
+	if len(restoring.Topics) > 0 {
 		warnings = append(warnings, restoring)
 	}
 	return warnings

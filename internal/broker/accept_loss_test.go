@@ -30,7 +30,7 @@ func TestOnlyReplicaGivesUpRecordsWhenItIsTold(t *testing.T) {
 		r.start(1)
 		r.awaitISR(1)
 		r.connect(1).fetchOnward("t", 0, 1)
-		time.Sleep(time.Minute)
+		r.letPass(time.Minute)
 		if !r.warns(1, "records_damaged") || r.warns(1, "accepting_loss") {
 			t.Fatalf("without the setting: %v", r.nodes[1].findings())
 		}

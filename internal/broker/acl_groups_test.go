@@ -34,7 +34,8 @@ func TestGroupsOfATokenDecide(t *testing.T) {
 			s.settle()
 			c := s.open("n4:9095", login...)
 			for _, prefix := range []string{"staff", "open"} {
-				if topics++; c.create(fmt.Sprint(prefix, topics), 1) == protocol.None {
+				topics++
+				if c.create(fmt.Sprint(prefix, topics), 1) == protocol.None {
 					prefixes += prefix + " "
 				}
 			}

@@ -102,7 +102,8 @@ func (k *kafkaQuorum) run(parts map[int32]part) {
 				first = &metadata.BeginTransactionRecord{}
 			}
 			log.data(first, &metadata.NoOpRecord{}, &metadata.AccessControlEntryRecord{ID: metadata.UUID{byte(epoch), byte(i)}})
-			if log.appendTo(w, segment); i == p.snapshot {
+			log.appendTo(w, segment)
+			if i == p.snapshot {
 				k.snapshot(id)
 			}
 		}
@@ -137,7 +138,8 @@ func (f *kafkaFile) add(fill func(*record.Builder)) {
 
 func (f *kafkaFile) control(t record.ControlType, value []byte) {
 	f.add(func(b *record.Builder) {
-		if b.AppendControl(1, t, value); !f.k.static && t != record.ControlSnapshotFooter {
+		b.AppendControl(1, t, value)
+		if !f.k.static && t != record.ControlSnapshotFooter {
 			b.AppendControl(1, record.ControlKRaftVersion, (&metadata.KRaftVersionRecord{KRaftVersion: 1}).AppendTo(nil, 0))
 			b.AppendControl(1, record.ControlKRaftVoters, f.k.voters.AppendTo(nil, 0))
 		}
@@ -215,7 +217,8 @@ func TestAdoptionWaitsForAllVoters(t *testing.T) {
 			if err := k.tryStart(1, 2); len(k.nodes) > 0 || !strings.Contains(err.Error(), "voter 3 at n3:9093") {
 				t.Fatalf("two of three: %v", err)
 			}
-			if k.awaitLog(1, "waits until all voters run Ottla"); !maps.Equal(before, k.world(1).files()) {
+			k.awaitLog(1, "waits until all voters run Ottla")
+			if !maps.Equal(before, k.world(1).files()) {
 				t.Error("a waiting voter has changed its folder")
 			}
 			k.start(1, 2, 3)
@@ -329,7 +332,8 @@ func TestCrashDuringAdoption(t *testing.T) {
 	for _, static := range []bool{true, false} {
 		var crashes map[string][3]*vfs.Mem
 		synctest.Test(t, func(t *testing.T) { crashes = newKafkaQuorum(t, static).crashes() })
-		if t.Logf("%d distinct states", len(crashes)); len(crashes) < 30 {
+		t.Logf("%d distinct states", len(crashes))
+		if len(crashes) < 30 {
 			t.Error("too few to be true")
 		}
 		for _, state := range sample(slices.Sorted(maps.Keys(crashes))) {

@@ -103,7 +103,8 @@ func TestRestorePastEachLostObject(t *testing.T) {
 			for i, object := range slices.Sorted(maps.Keys(lost)) {
 				key := r.keys(object)[0]
 				good, _ := r.mem.Bytes(key)
-				if r.mem.Remove(key); i%2 == 0 {
+				r.mem.Remove(key)
+				if i%2 == 0 {
 					r.mem.Set(key, make([]byte, len(good)))
 				}
 				n := r.plan(name, 1, backupEachSecond...)
@@ -332,7 +333,8 @@ func TestTransactionsOpenAtTheTieredEndAreEndedAsDecided(t *testing.T) {
 			if got := restored.read("a", 0); !slices.Equal(got, want) {
 				t.Errorf("got %v, want %v", got, want)
 			}
-			if restored.initialize(); restored.ID <= x.ID {
+			restored.initialize()
+			if restored.ID <= x.ID {
 				t.Errorf("producer id %d after %d", restored.ID, x.ID)
 			}
 			restored.want(restored.produce("a", "2"), protocol.None)
@@ -386,7 +388,8 @@ func TestDescriptionFollowsTheTopicsAndIsPutBack(t *testing.T) {
 		key, puts := await("987654321"), r.faultOn(point.Descriptions, objstore.Fault{})
 		r.to(1).mustCreate("untiered", 1)
 		r.restart(1)
-		if elapse(2 * time.Minute); puts.Load() > 0 {
+		elapse(2 * time.Minute)
+		if puts.Load() > 0 {
 			t.Error("the description was written again")
 		}
 		r.mem.Set(key, []byte("[]"))

@@ -105,10 +105,12 @@ func TestEveryPointHasWholeTransactions(t *testing.T) {
 		var next int64
 		transact := func(commit bool) {
 			x.work(next)
-			if x.ok(x.end(commit)); commit {
+			x.ok(x.end(commit))
+			if commit {
 				committed += fmt.Sprint(next)
 			}
-			if next++; next > 200 {
+			next++
+			if next > 200 {
 				t.Fatal("the transactions keep points from being made")
 			}
 		}
@@ -238,7 +240,8 @@ func TestRestoreNamesEachFaultyObject(t *testing.T) {
 			flipped[5]++ // in the offset of a batch, which its own checksum omits
 			foreign, _ := r.mem.Bytes(r.keys(name.Key())[0])
 			for _, bad := range [][]byte{flipped, good[:len(good)/2], foreign, nil} {
-				if r.mem.Set(key, bad); bad == nil {
+				r.mem.Set(key, bad)
+				if bad == nil {
 					r.mem.Remove(key)
 					named, _, _ = strings.Cut(named, "/000000-")
 				}

@@ -84,7 +84,8 @@ func TestBusyTopicNeedsFewPacksAndItsBacklogNone(t *testing.T) {
 		}
 		puts = r.faultOn("/packs/", objstore.Fault{})
 		write(2100)
-		if r.awaitPoint(); puts.Load() > 0 {
+		r.awaitPoint()
+		if puts.Load() > 0 {
 			t.Errorf("%d packs for a backlog", puts.Load())
 		}
 		r.rebuild(1).wantAll(0)
@@ -258,7 +259,8 @@ func TestSwitchingBackupOffKeepsTheLastPointUntilItIsDeleted(t *testing.T) {
 		r.deleteRecords(50)
 		r.await("the end of what only the live topic had", func() bool { return len(r.keys(later.String())) == 0 })
 		elapse(time.Minute)
-		if r.wantIntact(); len(point.BySeries(r.points())) != 1 {
+		r.wantIntact()
+		if len(point.BySeries(r.points())) != 1 {
 			t.Errorf("points: %v", r.points())
 		}
 		n := r.plan(last, 1)

@@ -102,7 +102,8 @@ func (b *dirBalancer) next(c placement.Cluster) []placement.Step {
 		}
 	}
 	steps := c.Even()
-	if b.uneven++; len(steps) == 0 {
+	b.uneven++
+	if len(steps) == 0 {
 		b.uneven = 0
 	}
 	if b.uneven < unevenDirRounds {

@@ -62,7 +62,8 @@ func onUnequalDirs(t *testing.T, mode string, test func(t *testing.T, w *world, 
 		for p := range int32(6) {
 			c.mustProduce("t", p, fmt.Sprint(p))
 		}
-		if <-time.After(5 * time.Second); logsIn(n, "/small") != 2 {
+		<-time.After(5 * time.Second)
+		if logsIn(n, "/small") != 2 {
 			t.Fatalf("a third of the space has %d of 6 partitions", logsIn(n, "/small"))
 		}
 		disk.other.Store(smallDiskBytes / 10 * 9)
@@ -80,7 +81,8 @@ func TestBalancerRelievesALogDir(t *testing.T) {
 	t.Parallel()
 	for mode, want := range map[string]int{"full": 0, "heal": 2} {
 		onUnequalDirs(t, mode, func(t *testing.T, _ *world, n *Node) {
-			if <-time.After(5 * time.Second); logsIn(n, "/small") != want {
+			<-time.After(5 * time.Second)
+			if logsIn(n, "/small") != want {
 				t.Errorf("%s: the full dir has %d partitions", mode, logsIn(n, "/small"))
 			}
 		})
@@ -97,7 +99,8 @@ func TestBalancerTriesAFailedMoveOfALogDirAgainLater(t *testing.T) {
 			t.Fatalf("%d moves of 2 partitions have failed\n%s", failed, w.log)
 		}
 		w.faults.Clear()
-		if <-time.After(5 * time.Second); logsIn(n, "/small") > 0 {
+		<-time.After(5 * time.Second)
+		if logsIn(n, "/small") > 0 {
 			t.Error("the dir stays full")
 		}
 	})
@@ -126,7 +129,8 @@ func TestBalancerMovesIntoTheLogDirWithRoom(t *testing.T) {
 		c.start(4)
 		gone := c.active()%3 + 1
 		c.kill(gone)
-		if c.await("the replacement", func() bool { return c.replicasOn(gone) == 0 }); logsIn(c.nodes[4], "/small") > 0 {
+		c.await("the replacement", func() bool { return c.replicasOn(gone) == 0 })
+		if logsIn(c.nodes[4], "/small") > 0 {
 			t.Errorf("the full dir got %d replicas", logsIn(c.nodes[4], "/small"))
 		}
 	})

@@ -269,7 +269,8 @@ func TestBalancerAvoidsCordonedAndFullBrokers(t *testing.T) {
 		c.world(5).must(err)
 		c.world(5).leaveFree(int64(usage.Total-usage.Free) * 10) // it takes records, but is beyond the limit
 		c.await("the share of broker 6", func() bool { return c.replicasOn(6) >= 6 && c.status().Planned+c.status().Running == 0 })
-		if c.wantNoMove(15); c.replicasOn(4)+c.replicasOn(5) > 0 {
+		c.wantNoMove(15)
+		if c.replicasOn(4)+c.replicasOn(5) > 0 {
 			t.Errorf("the cordoned broker has %d replicas, the full one %d", c.replicasOn(4), c.replicasOn(5))
 		}
 	}, "ottla.balance.disk.max.percent=5")
@@ -299,7 +300,8 @@ func TestGoneBrokerReturnsWhileItIsReplaced(t *testing.T) {
 		c.start(gone)
 		c.throttle("1000000")
 		c.await("the end of the moves", func() bool { return len(c.moving()) == 0 && c.image().ReplicasOn(gone).Behind == 0 })
-		if c.wantNoMove(15); c.replicasOn(gone) < balancedPartitions-2 {
+		c.wantNoMove(15)
+		if c.replicasOn(gone) < balancedPartitions-2 {
 			t.Errorf("it has kept only %d replicas", c.replicasOn(gone))
 		}
 	})

@@ -195,15 +195,18 @@ func TestLostCatalogIsRebuilt(t *testing.T) {
 					start = r.offsetAt(-2).Offset // the trim was only on the disks
 				}
 				r.send(20)
-				if r.wantAll(start); start > 9 {
+				r.wantAll(start)
+				if start > 9 {
 					t.Errorf("the log starts at %d", start)
 				}
 				r.wantObjects(before[3:])
 				r.wantWholeRestores(start)
-				if r.wantIntact(); len(lost) > 1 {
+				r.wantIntact()
+				if len(lost) > 1 {
 					r.deleteAside() // the point with the records that were not uploaded
 				}
-				if r.awaitNoAdvice(); !slices.Contains(r.points(), first) {
+				r.awaitNoAdvice()
+				if !slices.Contains(r.points(), first) {
 					t.Error("an earlier point is gone")
 				}
 			})
@@ -309,7 +312,8 @@ func TestOldDiskImageHidesNoNewerPoint(t *testing.T) {
 		r.awaitAdvice("'ottla bucket adopt --execute'")
 		r.world(1).must(r.command(health.Adopt))
 		r.wantWholeRestores(0)
-		if r.deleteAside(); !slices.Contains(r.points(), newest) {
+		r.deleteAside()
+		if !slices.Contains(r.points(), newest) {
 			t.Error("the other's point is gone")
 		}
 	})
@@ -387,7 +391,8 @@ func TestPointsExpireOnlyByTheTimeThatTheClusterHasRun(t *testing.T) {
 		r.stop(1)
 		elapse(10 * time.Minute) // as a clock that is so far ahead
 		r.start(1)
-		if elapse(40 * time.Second); !slices.Contains(r.points(), first) {
+		elapse(40 * time.Second)
+		if !slices.Contains(r.points(), first) {
 			t.Error("the point has expired early")
 		}
 		r.await("its expiry", func() bool { return !slices.Contains(r.points(), first) })

@@ -118,7 +118,8 @@ func TestDamageIsFoundBySamplesOrNamedByTheOperator(t *testing.T) {
 			r.awaitWhole()
 			bad := r.extents()[1]
 			key := r.objectOf(bad)
-			if r.flip(key); set != checkOften {
+			r.flip(key)
+			if set != checkOften {
 				wantErrorWith(t, r.command(health.Repair, "typo"), "is not an object")
 				r.world(1).must(r.command(health.Repair, key))
 			}
@@ -286,7 +287,8 @@ func TestFollowerUploadsWhatTheLeaderHasNot(t *testing.T) {
 		bad := r.extents()[1]
 		r.lose(r.objectOf(bad))
 		r.await("another extent", func() bool { return r.extents()[1].Name != bad.Name })
-		if r.wantAll(0); r.leader() != 1 {
+		r.wantAll(0)
+		if r.leader() != 1 {
 			t.Error("the leader has changed")
 		}
 	}, checkOften)

@@ -104,7 +104,8 @@ func TestFailedUploadThatARepairHasTakenStays(t *testing.T) {
 			t.Fatal("the repair has not taken the newest object")
 		}
 		putBack()
-		if elapse(time.Minute); len(r.keys(taken)) == 0 {
+		elapse(time.Minute)
+		if len(r.keys(taken)) == 0 {
 			t.Fatal("an object of the head was deleted")
 		}
 		r.awaitSwept()
@@ -124,7 +125,8 @@ func TestRepairTakesTheSecondCopy(t *testing.T) {
 		r.lose(r.objectOf(first))
 		r.world(1).must(r.command(health.Repair))
 		r.await("the repair", func() bool { return strings.Contains(second, r.extents()[0].Name.String()) })
-		if elapse(time.Minute); len(r.keys(second)) == 0 || r.extents()[0].End != first.End {
+		elapse(time.Minute)
+		if len(r.keys(second)) == 0 || r.extents()[0].End != first.End {
 			t.Errorf("the head begins with %+v, was %+v", r.extents()[0], first)
 		}
 	})
@@ -139,7 +141,8 @@ func TestGarbageStaysWhileItsPartitionLacksAnObject(t *testing.T) {
 		first := r.extents()[0]
 		onlyCopy := r.failedUpload(first)
 		putBack := r.lose(r.objectOf(first))
-		if elapse(time.Minute); len(r.keys(onlyCopy)) == 0 {
+		elapse(time.Minute)
+		if len(r.keys(onlyCopy)) == 0 {
 			t.Fatal("the only copy of the records was deleted")
 		}
 		putBack()

@@ -83,7 +83,8 @@ func TestBudgetOfGroups(t *testing.T) {
 		}
 		ask[*kmsg.DeleteGroupsResponse](c, 2, remedy)
 		c.commit("new", "t", 1)
-		if elapse(time.Minute); n.warnings() != nil {
+		elapse(time.Minute)
+		if n.warnings() != nil {
 			t.Errorf("after the remedy: %v", n.warnings())
 		}
 	})
@@ -179,7 +180,8 @@ func TestBudgetOfTransactionalIDs(t *testing.T) {
 		var last protocol.Code
 		exhaust := n.fill(t, budgets.TransactionalIDs, func(i int) { last = c.tryTransactionalID(i) })
 		budgettest.Want(t, n.budgets, budgets.TransactionalIDs, health.StateWarning, "-sink-*-*")
-		if exhaust(); last != protocol.CoordinatorLoadInProgress {
+		exhaust()
+		if last != protocol.CoordinatorLoadInProgress {
 			t.Errorf("health fails after the answer %v", last)
 		}
 		budgettest.Want(t, n.budgets, budgets.TransactionalIDs, health.StateProblem, "-sink-*-*")
@@ -280,7 +282,8 @@ func TestMemberThatDiesMakesRoomForAShareSession(t *testing.T) {
 			t.Errorf("another member gets %s", got)
 		}
 		dies.conn.Close()
-		if synctest.Wait(); !strings.HasPrefix(next(), "0-0×2") {
+		synctest.Wait()
+		if !strings.HasPrefix(next(), "0-0×2") {
 			t.Error("the record of the dead member does not come again")
 		}
 	}, "group.share.max.share.sessions=1", "group.share.max.size=1")

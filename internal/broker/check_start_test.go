@@ -176,7 +176,8 @@ func TestCheckOfAStartLogsInAtTheControllers(t *testing.T) {
 
 		s.stop(1)
 		s.write(1, "/key.pem", s.ca.WithoutHosts("n1"))
-		if s.start(1); !strings.Contains(s.world(1).log.String(), "only a common name") {
+		s.start(1)
+		if !strings.Contains(s.world(1).log.String(), "only a common name") {
 			t.Error("the controller does not warn of its certificate")
 		}
 		if err := check(s); err == nil || !strings.Contains(err.Error(), "subject alternative name") {

@@ -350,14 +350,16 @@ func TestBacklogBeyondTheMemorySurvivesAFailover(t *testing.T) {
 		var want []string
 		value := func(i int) string { return fmt.Sprintf("%-9000d", i) }
 		for i := range 60 {
-			if r.send(value(i), header.DelayMs, 60_000-500*i, header.ID, i); i%3 > 0 {
+			r.send(value(i), header.DelayMs, 60_000-500*i, header.ID, i)
+			if i%3 > 0 {
 				want = slices.Insert(want, 0, value(i))
 			}
 		}
 		for i := 0; i < 60; i += 3 {
 			r.send("", header.Cancel, i)
 		}
-		if elapse(40 * time.Second); r.state().DiskBytes == 0 {
+		elapse(40 * time.Second)
+		if r.state().DiskBytes == 0 {
 			t.Errorf("nothing is spilled: %+v", r.state())
 		}
 		r.kill(1)
@@ -449,7 +451,8 @@ func TestNoSettingLosesPendingRecords(t *testing.T) {
 		}
 		wantCode(t, "more partitions than the target", int16(c.create("x", 2, config.DelayTarget, "t")), protocol.InvalidConfig)
 		wantCode(t, "fewer", int16(c.create("x", 1, config.DelayTarget, "wide")), protocol.InvalidConfig)
-		if c.mustCreate("like", -1, config.DelayTarget, "wide"); r.image().TopicByName("like").NumPartitions() != 2 {
+		c.mustCreate("like", -1, config.DelayTarget, "wide")
+		if r.image().TopicByName("like").NumPartitions() != 2 {
 			t.Error("a delay topic does not get the partitions of its target")
 		}
 		wantCode(t, "a chain", int16(c.create("x", 1, config.DelayTarget, "later")), protocol.InvalidConfig)

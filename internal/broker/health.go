@@ -110,7 +110,8 @@ func (n *Node) observeQuorum(ctx context.Context) (*health.Quorum, error) {
 		if err != nil {
 			return nil, err
 		}
-		if q.Observe(answer); q.Complete(activeBrokers(n.controller.Image())) || n.env.Elapsed() > end {
+		q.Observe(answer)
+		if q.Complete(activeBrokers(n.controller.Image())) || n.env.Elapsed() > end {
 			return &q, nil
 		}
 	}

@@ -79,7 +79,8 @@ func TestVoterOnAnOlderCopy(t *testing.T) {
 		c.stop(1)
 		c.setDisk(1, old)
 		c.start(1)
-		if c.awaitWhole(); c.nodes[1].directoryID == id {
+		c.awaitWhole()
+		if c.nodes[1].directoryID == id {
 			t.Error("it votes with its old directory id")
 		}
 		c.connect(1).mustProduce("no-folder", 0, "x")
@@ -153,7 +154,8 @@ func TestControllerDoesNotReplaceARunningVoter(t *testing.T) {
 		id := c.others(c.active())[0]
 		c.own[4] = append([]string{fmt.Sprint("node.id=", id)}, controllerOnly...)
 		c.start(4)
-		if c.awaitLog(4, "another process runs as voter"); !c.nodes[id].votes() {
+		c.awaitLog(4, "another process runs as voter")
+		if !c.nodes[id].votes() {
 			t.Error("the running voter was removed")
 		}
 	})

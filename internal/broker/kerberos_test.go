@@ -122,11 +122,13 @@ func TestKeytabThatAdmitsNobodyIsNamed(t *testing.T) {
 		named := func() bool { return strings.Contains(fmt.Sprint(s.nodes[1].warnings()), "install the current keytab") }
 		kdc.Rekey("admin/n1", 18)
 		wantCheck("install the current keytab")
-		if elapse(keytabPause + time.Second); !named() {
+		elapse(keytabPause + time.Second)
+		if !named() {
 			s.Error("health does not name the keytab")
 		}
 		s.write(1, "/keytab", string(kdc.Keytab("admin/n1")))
-		if elapse(badKeytabPause + time.Second); named() {
+		elapse(badKeytabPause + time.Second)
+		if named() {
 			s.Error("health names a current keytab")
 		}
 	})
@@ -140,11 +142,13 @@ func TestKeytabThatTheKDCCannotConfirmIsNamed(t *testing.T) {
 		named := func() bool { return strings.Contains(fmt.Sprint(s.nodes[1].warnings()), "keytab_unconfirmed") }
 		kdc.Rekey("admin/n1", 18)
 		s.who("n1:9094", byKerberos(kdc)...)
-		if elapse(badKeytabPause + time.Second); !named() {
+		elapse(badKeytabPause + time.Second)
+		if !named() {
 			s.Error("health does not name the keytab")
 		}
 		s.write(1, "/keytab", string(kdc.Keytab("admin/n1")))
-		if elapse(badKeytabPause + time.Second); named() {
+		elapse(badKeytabPause + time.Second)
+		if named() {
 			s.Error("health names a current keytab")
 		}
 	})

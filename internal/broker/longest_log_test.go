@@ -70,7 +70,8 @@ func TestLongestLogIsAwaited(t *testing.T) {
 		r.stop(1)
 		r.start(2)
 		r.start(3)
-		if time.Sleep(time.Minute); r.state().Leader != metadata.NoLeader {
+		time.Sleep(time.Minute)
+		if r.state().Leader != metadata.NoLeader {
 			t.Fatalf("%+v", r.state())
 		}
 		r.stop(9) // the next controller must hear the log ends again

@@ -19,7 +19,8 @@ func (s *site) awaitACLs(want ...acl.Binding) {
 	s.await(fmt.Sprint(want), func() bool {
 		count := 0
 		for record := range s.image().ACLs() {
-			if count++; !slices.Contains(want, security.Binding(record)) {
+			count++
+			if !slices.Contains(want, security.Binding(record)) {
 				return false
 			}
 		}

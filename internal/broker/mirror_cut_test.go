@@ -204,7 +204,8 @@ func TestCutWaitsForTheMarkersOfACommit(t *testing.T) {
 		}
 		var committing sync.WaitGroup
 		committing.Go(func() { x.ok(x.end(true)) })
-		if xsync.Sleep(t.Context(), time.Second); check() != nil || len(a.values("a")) > 0 {
+		xsync.Sleep(t.Context(), time.Second)
+		if check() != nil || len(a.values("a")) > 0 {
 			t.Error("a commit has passed the hold")
 		}
 		release()

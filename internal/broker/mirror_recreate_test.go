@@ -78,7 +78,8 @@ func TestReversalSavesARecordThatARecreatedTopicHasTaken(t *testing.T) {
 			if !bytes.Contains(request, []byte(`"hold"`)) {
 				return
 			}
-			if holds++; holds == 2 {
+			holds++
+			if holds == 2 {
 				a.write("t", "stray")
 			}
 		})

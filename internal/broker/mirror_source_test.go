@@ -33,7 +33,8 @@ func TestMirrorAsksForANamedGroupThatIsNotListed(t *testing.T) {
 func (s *site) staysWell(seconds int) {
 	s.Helper()
 	for range seconds {
-		if elapse(time.Second); len(s.status().Problems()) > 0 {
+		elapse(time.Second)
+		if len(s.status().Problems()) > 0 {
 			s.Fatal(s.status().Problems())
 		}
 	}
@@ -54,7 +55,8 @@ func TestMirrorGoesOnUnderAQuota(t *testing.T) {
 		fetches, passes := 0, true
 		k.with(func() {
 			k.perFetch, k.fetched = 1, func(resp *kmsg.FetchResponse) {
-				if fetches++; fetches%2 == 1 || !passes {
+				fetches++
+				if fetches%2 == 1 || !passes {
 					resp.Topics, resp.ThrottleMillis = nil, 11_000
 				}
 			}
@@ -96,7 +98,8 @@ func TestPartitionThatDoesNotAdvanceIsAProblem(t *testing.T) {
 				mirror.awaitProblem(problem)
 				elapse(3 * time.Second)
 				for range 100 {
-					if elapse(70 * time.Millisecond); len(mirror.status().Problems()) == 0 {
+					elapse(70 * time.Millisecond)
+					if len(mirror.status().Problems()) == 0 {
 						t.Fatal("a retry has ended the problem")
 					}
 				}

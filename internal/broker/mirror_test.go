@@ -282,7 +282,8 @@ func TestPromotionFencesProducerIDsThatThisClusterAlsoHas(t *testing.T) {
 		mirror.promote(mirrors.Command{Action: mirrors.Promote})
 		for epoch, want := range []protocol.Code{protocol.InvalidProducerEpoch, protocol.None} {
 			got := ask[*kmsg.ProduceResponse](mirror.at("t"), 9, produceOf("t", 0, -1, batch(&record.ProducerInfo{ID: id, Epoch: int16(epoch)}, "ours"))).Topics[0].Partitions[0]
-			if wantCode(t, "the same id", got.ErrorCode, want); want == protocol.None && got.BaseOffset != 3 {
+			wantCode(t, "the same id", got.ErrorCode, want)
+			if want == protocol.None && got.BaseOffset != 3 {
 				t.Errorf("the record is at %d, not behind one marker", got.BaseOffset)
 			}
 		}
@@ -374,7 +375,8 @@ func TestComparisonLooksBehindWhatCompactionHasRemoved(t *testing.T) {
 				mirror.awaitValues("t", "a", "b", "c")
 				mirror.kill(1)
 				k.with(func() { k.log = []record.Batch{valuesAt(0, first, ""), valuesAt(600, "d")} })
-				if mirror.start(1); problem == "" {
+				mirror.start(1)
+				if problem == "" {
 					mirror.awaitValues("t", "a", "b", "c", "d")
 				} else {
 					mirror.awaitProblem(problem)
@@ -555,7 +557,8 @@ func TestNewTopicIsMirroredTogetherWithItsDenial(t *testing.T) {
 		denial := reading("User:eve", acl.Deny, "secret")
 		source.changeACLs(commands.CreateACLs, denial)
 		source.place("secret", source.ids...)
-		if mirror.await("the topic", func() bool { return mirror.image().TopicByName("secret") != nil }); !mirror.hasACL(denial) {
+		mirror.await("the topic", func() bool { return mirror.image().TopicByName("secret") != nil })
+		if !mirror.hasACL(denial) {
 			t.Error("it has come before its ACL")
 		}
 	}, withACLs...)

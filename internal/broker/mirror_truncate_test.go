@@ -131,7 +131,8 @@ func TestReversalTakesExpiredMarkersOfThePromotionForNoLoss(t *testing.T) {
 					return start == end
 				})
 				b.set("t", "retention.ms", "-1")
-				if a.reverse(b); withRecord {
+				a.reverse(b)
+				if withRecord {
 					a.awaitProblem("before they were copied")
 					return
 				}

@@ -144,7 +144,8 @@ func TestCopiedOffsetsExpireOnlyAfterThoseOfTheSource(t *testing.T) {
 				a.commit(1, 0)
 				b.follow(a.addrs()...)
 				b.awaitCommitted(1)
-				if elapse(5 * time.Second); !sourceIsLost {
+				elapse(5 * time.Second)
+				if !sourceIsLost {
 					elapse(2 * time.Minute)
 					b.awaitCommitted(-1)
 					return

@@ -22,7 +22,8 @@ func TestOldCopyStaysUntilItsPartitionIsWhole(t *testing.T) {
 		r.reassign(1, 2)
 		r.stop(2)
 		r.start(3)
-		if <-time.After(time.Minute); !r.hasFile(3, "t-0") || !r.warns(3, "old_copies") {
+		r.letPass(time.Minute)
+		if !r.hasFile(3, "t-0") || !r.warns(3, "old_copies") {
 			t.Fatalf("the copy is gone, or the findings are %v", r.nodes[3].findings())
 		}
 		r.start(2)
@@ -43,7 +44,8 @@ func TestOldCopyIsUsedAgain(t *testing.T) {
 		r.start(3)
 		old := r.nodes[3].storage.Log("t", 0)
 		r.reassign(1, 3)
-		if r.agree(1, 3); r.on(3).Log() != old {
+		r.agree(1, 3)
+		if r.on(3).Log() != old {
 			t.Error("it has copied the log again")
 		}
 	})
@@ -64,10 +66,12 @@ func TestOldCopyWithLostRecordsIsSetAside(t *testing.T) {
 		r.start(3)
 		r.await("the stray", func() bool { return r.warns(3, "stray_folders") })
 		r.stop(3)
-		if r.start(3); !r.warns(3, "stray_folders") {
+		r.start(3)
+		if !r.warns(3, "stray_folders") {
 			t.Fatal("a restart ends the warning")
 		}
-		if r.world(3).must(r.world(3).mem.RemoveAll(r.nodes[3].storage.Strays()[0])); r.warns(3, "stray_folders") {
+		r.world(3).must(r.world(3).mem.RemoveAll(r.nodes[3].storage.Strays()[0]))
+		if r.warns(3, "stray_folders") {
 			t.Error("the warning outlasts the folder")
 		}
 	}, "min.insync.replicas=1")

@@ -37,7 +37,8 @@ func (c *partitionChanges) add(delta *metadata.Delta, now time.Duration) {
 			if was.Leader == is.Leader && slices.Equal(was.ISR, is.ISR) {
 				continue
 			}
-			if c.changes++; c.changes == 1 {
+			c.changes++
+			if c.changes == 1 {
 				c.first = now
 			}
 			c.topic, c.was, c.is, c.last = t.New.Name, was, is, now

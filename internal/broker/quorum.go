@@ -210,7 +210,8 @@ func (n *Node) resign() {
 func (n *Node) handOverQuorum(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, n.static.Metadata.ElectionTimeout)
 	defer cancel()
-	if n.quorum.Resign(ctx); errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	n.quorum.Resign(ctx)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		n.quorum.StepDown()
 	}
 }

@@ -61,7 +61,8 @@ func TestQuotaHoldsTheRate(t *testing.T) {
 				total, told = total+float64(used), told+throttle
 			}
 			rate := total / time.Since(began).Seconds()
-			if t.Logf("%s: %.1f %% of the quota", key, 100*rate/test.want); math.Abs(rate/test.want-1) > 0.05 || told < 25_000 {
+			t.Logf("%s: %.1f %% of the quota", key, 100*rate/test.want)
+			if math.Abs(rate/test.want-1) > 0.05 || told < 25_000 {
 				t.Errorf("%s: %.0f per second, want %.0f; told to wait %d ms", key, rate, test.want, told)
 			}
 		})
@@ -92,7 +93,8 @@ func TestLongThrottle(t *testing.T) {
 			t.Errorf("%d bytes after %v", bytes, time.Since(began))
 		}
 		began = time.Now()
-		if w.close(n); time.Since(began) > 10*time.Second {
+		w.close(n)
+		if time.Since(began) > 10*time.Second {
 			t.Errorf("the shutdown took %v", time.Since(began))
 		}
 	})
@@ -105,7 +107,8 @@ func checkMutationQuota(t *testing.T, c *client) {
 		resp := ask[*kmsg.CreateTopicsResponse](c, version, &kmsg.CreateTopicsRequest{
 			TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 8, ReplicationFactor: 1}},
 		})
-		if wantCode(t, name, resp.Topics[0].ErrorCode, want); math.Abs(float64(resp.ThrottleMillis)/1000-seconds) > 2 {
+		wantCode(t, name, resp.Topics[0].ErrorCode, want)
+		if math.Abs(float64(resp.ThrottleMillis)/1000-seconds) > 2 {
 			t.Errorf("%s is throttled for %d ms, want %v s", name, resp.ThrottleMillis, seconds)
 		}
 	}

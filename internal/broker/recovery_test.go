@@ -141,7 +141,8 @@ func TestPowerLossDuringRecovery(t *testing.T) {
 		c.mustRecover(3, true)
 		c.start(3)
 		c.kill(3)
-		if close(disks); len(disks) < 5 {
+		close(disks)
+		if len(disks) < 5 {
 			t.Fatalf("only %d points", len(disks))
 		}
 		for disk := range disks {

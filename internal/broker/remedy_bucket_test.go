@@ -340,7 +340,8 @@ func TestArchivedObjectIsNamedUntilItIsRestored(t *testing.T) {
 		}
 		r.awaitAdvice("moved to an archive: restore it")
 		r.restart(1)
-		if elapse(time.Minute); r.described().Points.WholeKnown {
+		elapse(time.Minute)
+		if r.described().Points.WholeKnown {
 			t.Error("a point counts as whole")
 		}
 		r.bucket.SetHook(nil)

@@ -68,7 +68,8 @@ func TestUnsupportedFlushMethodIsRemoved(t *testing.T) {
 			env.FS = withoutSyncfs{env.FS}
 			n, err := Start(t.Context(), load(t, append(set, "ottla.disk.reserve.bytes=0")...), env)
 			w.must(err)
-			if w.close(n); strings.Contains(w.log.String(), "remove that setting") != (set != nil) {
+			w.close(n)
+			if strings.Contains(w.log.String(), "remove that setting") != (set != nil) {
 				t.Errorf("with %v:\n%s", set, w.log)
 			}
 		}

@@ -132,7 +132,8 @@ func TestReplicasNeedNoLongPollToEnd(t *testing.T) {
 		r.connect(1).mustProduce("new", 0, "a")
 		r.write("a")
 		r.stop(1)
-		if r.write("b"); time.Since(begin) > 3*time.Second {
+		r.write("b")
+		if time.Since(begin) > 3*time.Second {
 			t.Errorf("a new topic and a new leader took %v", time.Since(begin))
 		}
 		r.agree(2, 3)
@@ -205,7 +206,8 @@ func TestReplicasElectOnlyWhoHasEverything(t *testing.T) {
 			r.stop(2) // an eligible leader replica
 			r.stop(1)
 			r.start(3)
-			if time.Sleep(3 * time.Second); r.state().Leader != metadata.NoLeader {
+			time.Sleep(3 * time.Second)
+			if r.state().Leader != metadata.NoLeader {
 				t.Fatalf("%+v", r.state())
 			}
 			if unclean {
@@ -391,7 +393,8 @@ func TestReplicasMoveWithAThrottle(t *testing.T) {
 			}
 			begin := time.Now()
 			r.reassign(3, 2)
-			if r.awaitISR(2, 3); time.Since(begin) < 8*time.Second || time.Since(begin) > 13*time.Second {
+			r.awaitISR(2, 3)
+			if time.Since(begin) < 8*time.Second || time.Since(begin) > 13*time.Second {
 				t.Errorf("20 KB at 2 KB/s of the %s took %v", side, time.Since(begin))
 			}
 			r.write("moved")
@@ -479,7 +482,8 @@ func TestReplicasMoveBetweenLogDirs(t *testing.T) {
 		r.configure(kmsg.ConfigResourceTypeBroker, "3", rate, "1")
 		for _, step := range [][2]string{{"/other", "/data:false /other:true "}, {"/data", "/data:false "}, {"/other", "/data:false /other:true "}} {
 			move(3, step[0], protocol.None)
-			if time.Sleep(time.Second); described(3) != step[1] {
+			time.Sleep(time.Second)
+			if described(3) != step[1] {
 				t.Errorf("after a move to %s: %s", step[0], described(3))
 			}
 		}
@@ -592,7 +596,8 @@ func TestLagInPartitionsOfOtherLeaders(t *testing.T) {
 			return text
 		}
 		r.await("both lags", func() bool { return lags() == "elsewhere:3:true t:3:true " })
-		if r.net.Cut("n2", "n3"); lags() != "elsewhere:-1:false t:3:true " {
+		r.net.Cut("n2", "n3")
+		if lags() != "elsewhere:-1:false t:3:true " {
 			t.Errorf("without a leader: %s", lags())
 		}
 	})

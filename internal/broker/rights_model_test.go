@@ -99,7 +99,8 @@ func (m *aclModel) fill(size int) {
 	var batch []kmsg.CreateACLsRequestCreation
 	for len(m.acls) < size {
 		b := m.draw()
-		if exists[b]++; exists[b] == 1 {
+		exists[b]++
+		if exists[b] == 1 {
 			m.acls = append(m.acls, b)
 		}
 		batch = append(batch, kmsg.CreateACLsRequestCreation{
@@ -160,7 +161,8 @@ func (m *aclModel) check() {
 		q := m.draw()
 		q.Host = oneOf(m.random, "10.0.0.1", "10.0.0.3")
 		got := m.node.security.Authorizer.Probe(acl.Caller{Principal: q.Principal, Host: netip.MustParseAddr(q.Host)}, q.Operation, q.Type, q.Name)
-		if verdicts[got]++; got != m.allows(q) {
+		verdicts[got]++
+		if got != m.allows(q) {
 			m.Fatalf("%v: allowed %t", q, got)
 		}
 	}

@@ -311,7 +311,8 @@ func TestAudit(t *testing.T) {
 		values, _ := g.admin.fetch("audit", 0)
 		for _, value := range values {
 			var e audit.Event
-			if g.must(json.Unmarshal([]byte(value), &e)); e.Principal == "User:alice" {
+			g.must(json.Unmarshal([]byte(value), &e))
+			if e.Principal == "User:alice" {
 				got = append(got, fmt.Sprint(e.Request, "=", e.Allowed))
 			}
 		}

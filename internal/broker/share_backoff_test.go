@@ -69,7 +69,8 @@ func TestMillionPassOneThatFails(t *testing.T) {
 			if acks, twice = verdicts(p.AcquiredRecords, finished); twice {
 				t.Fatalf("%v has a record that was finished", p.AcquiredRecords)
 			}
-			if idle++; len(acks) > 0 {
+			idle++
+			if len(acks) > 0 {
 				idle = 0
 			}
 			stored := []state.Op{{Key: state.NewKey("g", m.topic, 0), State: state.State{LeaderEpoch: state.Unset}}}
@@ -87,7 +88,8 @@ func TestMillionPassOneThatFails(t *testing.T) {
 		figures := fmt.Sprintf("%d records: %d fetches of %d bytes, at most %d bytes of memory and %d stored batches, %d bytes of state written, in flight: %s",
 			records, fetches, sent, mostBytes, mostBatches, states.Log().Size(), c.inFlight())
 		perBatch := len(batch(nil, make([]string, batchSize)...))
-		if t.Log(figures); fetches > 2*batches+30 || sent > 2*batches*perBatch || mostBytes > 20<<10 || mostBatches > 50 || states.Log().Size() > int64(500*fetches) {
+		t.Log(figures)
+		if fetches > 2*batches+30 || sent > 2*batches*perBatch || mostBytes > 20<<10 || mostBatches > 50 || states.Log().Size() > int64(500*fetches) {
 			t.Error("too much")
 		}
 	})

@@ -142,7 +142,8 @@ func (c *client) shareOffsets() string {
 			parts = append(parts, fmt.Sprintf("%s-%d start %d lag %d", t.Topic, p.Partition, p.StartOffset, p.Lag))
 		}
 	}
-	if slices.Sort(parts); parts == nil {
+	slices.Sort(parts)
+	if parts == nil {
 		return protocol.Code(g.ErrorCode).Name()
 	}
 	return strings.Join(parts, ", ")
@@ -309,7 +310,8 @@ func (s *shareScript) adminCommand(c golden.Command) bool {
 		s.outcome(ask[*kmsg.DeleteGroupsResponse](a, 2, &kmsg.DeleteGroupsRequest{Groups: []string{"g"}}).Groups[0].ErrorCode)
 	case "describe":
 		g := ask[*kmsg.ShareGroupDescribeResponse](a, 1, &kmsg.ShareGroupDescribeRequest{GroupIDs: []string{"g"}}).Groups[0]
-		if s.outcome(g.ErrorCode); g.ErrorCode == 0 {
+		s.outcome(g.ErrorCode)
+		if g.ErrorCode == 0 {
 			s.told.Line("%s, epoch %d, %d members", g.GroupState, g.GroupEpoch, len(g.Members))
 		}
 	default:
@@ -363,7 +365,8 @@ func (s *shareScript) memberCommand(c golden.Command) {
 		case "forget":
 			m.waiting.ForgottenTopicsData = []kmsg.ShareFetchRequestForgottenTopicsData{{TopicID: m.topic, Partitions: []int32{0}}}
 		}
-		if s.must(m.send(m.waiting)); c.Verb == "fetch" {
+		s.must(m.send(m.waiting))
+		if c.Verb == "fetch" {
 			s.told.Line("%s", s.answer(m))
 		}
 	case "answer":
@@ -389,7 +392,8 @@ func (s *shareScript) answer(m *sharer) string {
 }
 
 func (s *shareScript) showHeartbeat(resp *kmsg.ShareGroupHeartbeatResponse) {
-	if s.outcome(resp.ErrorCode); resp.ErrorCode != 0 || resp.MemberEpoch < 0 {
+	s.outcome(resp.ErrorCode)
+	if resp.ErrorCode != 0 || resp.MemberEpoch < 0 {
 		return
 	}
 	text := fmt.Sprintf("epoch %d, again in %d ms", resp.MemberEpoch, resp.HeartbeatIntervalMillis)

@@ -293,7 +293,8 @@ func TestSharesInACluster(t *testing.T) {
 			return c.connect(leader(group.Topic, "g")).shareOffsets() == want
 		})
 		letters, code := c.connect(leader("dlq.t", "")).fetch("dlq.t", 0)
-		if slices.Sort(letters); len(slices.Compact(letters)) != 3*each/10 {
+		slices.Sort(letters)
+		if len(slices.Compact(letters)) != 3*each/10 {
 			t.Errorf("dead letters: %q, %v", letters, code)
 		}
 	}, "share.coordinator.state.topic.num.partitions=3")

@@ -118,7 +118,8 @@ func TestDemotionLastsAsLongAsTheSicknessAndEndsWithARestart(t *testing.T) {
 		}
 		r.world(3).faults.Clear()
 		r.stop(3)
-		if r.start(3); r.sickness(3) != (metadata.Sickness{}) {
+		r.start(3)
+		if r.sickness(3) != (metadata.Sickness{}) {
 			t.Errorf("after its restart it is %+v", r.sickness(3))
 		}
 		r.awaitISR(1, 2, 3)
@@ -251,7 +252,8 @@ func TestIdleDisksAreProbedBeforeABusyOneIsBlamed(t *testing.T) {
 			if got := r.sickness(3); got.Demoted == shared {
 				t.Errorf("with shared storage %t it is %+v", shared, got)
 			}
-			if time.Sleep(10 * time.Second); r.hasFile(1, probeFile) {
+			time.Sleep(10 * time.Second)
+			if r.hasFile(1, probeFile) {
 				t.Error("the file of a probe is left")
 			}
 		})
@@ -308,7 +310,8 @@ func TestDemotionLeavesASecondCopy(t *testing.T) {
 		pair := func() *metadata.Partition { return r.image().TopicByName("pair").Partition(0) }
 		r.world(3).faults.Add(slowFlushes)
 		r.offerUntil(3, demotedFor(metadata.SlowDisk))
-		if r.awaitISR(1, 2); len(pair().ISR) != 2 {
+		r.awaitISR(1, 2)
+		if len(pair().ISR) != 2 {
 			t.Fatalf("the pair is %+v", pair())
 		}
 		r.kill(2)
@@ -397,7 +400,8 @@ func TestLeaderDoesNotHandOverToDeadFollowers(t *testing.T) {
 	t.Parallel()
 	withSickNodes(t, func(t *testing.T, r *replicaSet) {
 		r.powerOff(2, 3)
-		if r.wantAllHealthy(25 * time.Second); r.state().Leader != 1 {
+		r.wantAllHealthy(25 * time.Second)
+		if r.state().Leader != 1 {
 			t.Errorf("the partition is %+v", r.state())
 		}
 	}, "broker.session.timeout.ms=18000")
@@ -411,7 +415,8 @@ func TestBrokerThatLosesItsSessionTwiceIsKeptOut(t *testing.T) {
 			r.await("its fencing", func() bool { return r.image().Broker(3).Fenced })
 			r.net.HealAll()
 			r.await("its return", func() bool { return !r.image().Broker(3).Fenced })
-			if time.Sleep(5 * time.Second); r.sickness(3) != want || slices.Contains(r.state().ISR, 3) == want.Demoted {
+			time.Sleep(5 * time.Second)
+			if r.sickness(3) != want || slices.Contains(r.state().ISR, 3) == want.Demoted {
 				t.Fatalf("it is %+v, want %+v; the ISR is %v", r.sickness(3), want, r.state().ISR)
 			}
 		}
@@ -438,7 +443,8 @@ func (r *replicaSet) wantSendsAway(id int32, waiting *client) {
 		r.Errorf("it lists %+v", brokers)
 	}
 	got := ask[*kmsg.ProduceResponse](r.connect(id), 10, produceOf("t", 0, 1, batch(nil, "lost"))).Topics[0].Partitions[0]
-	if wantCode(r, "a write", got.ErrorCode, protocol.NotLeaderOrFollower); got.CurrentLeader.LeaderID >= 0 {
+	wantCode(r, "a write", got.ErrorCode, protocol.NotLeaderOrFollower)
+	if got.CurrentLeader.LeaderID >= 0 {
 		r.Errorf("it names the leader %d", got.CurrentLeader.LeaderID)
 	}
 }

@@ -113,7 +113,8 @@ func TestAbortAcrossExtentsNeedsOneFooter(t *testing.T) {
 			for range 13 {
 				x.ok(x.produce("t", fmt.Sprintf("%-97v", commit)))
 			}
-			if time.Sleep(2 * time.Second); !commit && r.head().End > 0 {
+			time.Sleep(2 * time.Second)
+			if !commit && r.head().End > 0 {
 				t.Error("an open transaction was uploaded")
 			}
 			x.ok(x.end(commit))
@@ -123,7 +124,8 @@ func TestAbortAcrossExtentsNeedsOneFooter(t *testing.T) {
 		if got, err := consumeRange(r.to(1), 5, 6); len(got) > 0 || err != nil {
 			t.Errorf("%d aborted records, %v", len(got), err)
 		}
-		if synctest.Wait(); gets.Load() != 2 {
+		synctest.Wait()
+		if gets.Load() != 2 {
 			t.Errorf("a seek took %d requests, want a footer and a block", gets.Load())
 		}
 		for from := range int64(27) {
@@ -144,7 +146,8 @@ func TestCompactionInTheBucketKeepsOnlyCommittedRecords(t *testing.T) {
 			commit, value := round%2 == 0, fmt.Sprintf("%-97d", round)
 			for key := round; key < round+7; key++ {
 				x.key = fmt.Append(nil, key)
-				if x.ok(x.produce("t", value)); commit {
+				x.ok(x.produce("t", value))
+				if commit {
 					state[string(x.key)] = value
 				}
 			}
@@ -242,7 +245,8 @@ func TestDamagedObjectIsNamedAndNeverServed(t *testing.T) {
 				key := r.keys(last.Name.String())[0]
 				data, _ := r.mem.Bytes(key)
 				other, _ := r.mem.Bytes(r.keys(extents[0].Name.String())[0])
-				if r.mem.Remove(key); damage(last, data, other) != nil {
+				r.mem.Remove(key)
+				if damage(last, data, other) != nil {
 					r.mem.Set(key, damage(last, data, other))
 				}
 				r.restart(1)

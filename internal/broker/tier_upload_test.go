@@ -48,7 +48,8 @@ func TestLeadersThatRollDifferentlyLeaveNoGap(t *testing.T) {
 			}
 			next = e.End
 		}
-		if r.awaitSwept(); unaligned == 0 {
+		r.awaitSwept()
+		if unaligned == 0 {
 			t.Error("the replicas always rolled alike")
 		}
 	})
@@ -238,7 +239,8 @@ func TestSwitchingTieringOffAndOn(t *testing.T) {
 		end := r.head().End
 		r.configure("remote.log.copy.disable", "true", "local.retention.bytes", "-2")
 		r.send(20)
-		if time.Sleep(3 * time.Second); r.head().End != end {
+		time.Sleep(3 * time.Second)
+		if r.head().End != end {
 			t.Error("copying went on")
 		}
 		r.wantAll(0)
@@ -420,7 +422,8 @@ func TestFollowerWithAnotherStoreEvictsNothing(t *testing.T) {
 		r.restart(2)
 		r.send(20)
 		r.awaitAdvice("Give all brokers the same ottla.bucket.url")
-		if elapse(10 * time.Second); r.logOn(2).HasEvicted() {
+		elapse(10 * time.Second)
+		if r.logOn(2).HasEvicted() {
 			t.Error("it evicted records that it cannot read")
 		}
 	})
@@ -434,7 +437,8 @@ func TestTieringQuotas(t *testing.T) {
 		r.send(61)
 		for _, tenKB := range []func(){r.awaitEvicted, func() { r.wantAll(0) }} {
 			begin := time.Now()
-			if tenKB(); time.Since(begin) < 9*time.Second || time.Since(begin) > 13*time.Second {
+			tenKB()
+			if time.Since(begin) < 9*time.Second || time.Since(begin) > 13*time.Second {
 				t.Errorf("10 KB took %v of the bubble's time", time.Since(begin))
 			}
 		}
@@ -452,7 +456,8 @@ func TestBucketIsUnusedUntilATopicIsTiered(t *testing.T) {
 		}
 		r.to(1).mustCreate("t", 1)
 		r.send(20)
-		if time.Sleep(5 * time.Second); requests() > 0 || r.image().TopicByName(metadata.TierTopic) != nil {
+		time.Sleep(5 * time.Second)
+		if requests() > 0 || r.image().TopicByName(metadata.TierTopic) != nil {
 			t.Errorf("%d requests, or a catalog", requests())
 		}
 		r.configure(evictAll...)
@@ -463,7 +468,8 @@ func TestBucketIsUnusedUntilATopicIsTiered(t *testing.T) {
 			r.awaitEvicted()
 			elapse(10 * time.Second) // the last upload, and the look at the marker that follows it
 			before := requests()
-			if elapse(10 * time.Second); requests() != before {
+			elapse(10 * time.Second)
+			if requests() != before {
 				t.Errorf("%d requests while idle", requests()-before)
 			}
 			r.restart(1)

@@ -239,7 +239,8 @@ func TestCrashAroundTransactions(t *testing.T) {
 		for i := range int64(4) {
 			commit := i != 1
 			x.old = i == 3
-			if x.work(i); commit {
+			x.work(i)
+			if commit {
 				p.note(func() { p.sent["a"] = append(p.sent["a"], fmt.Sprint(i)) })
 			}
 			x.ok(x.end(commit))
@@ -407,7 +408,8 @@ func TestTransactionalIDExpires(t *testing.T) {
 		x.want(x.produce("a", "expired"), protocol.InvalidProducerIDMapping)
 		x.want(x.end(true), protocol.InvalidProducerIDMapping)
 		expired := x.ID
-		if x.initialize(); x.ID == expired || x.Epoch != 0 {
+		x.initialize()
+		if x.ID == expired || x.Epoch != 0 {
 			t.Errorf("producer %v after the id %d", x.Producer, expired)
 		}
 		x.work(2)
@@ -484,7 +486,8 @@ func TestCompactionOfTransactions(t *testing.T) {
 			}
 			for i := range int64(7) { // 0 to 2 commit, 3 and 4 abort, 5 and 6 stay open
 				time.Sleep(2 * time.Second) // each begins new segments
-				if x.work(i); i < 5 {
+				x.work(i)
+				if i < 5 {
 					x.ok(x.end(i < 3))
 				}
 			}
@@ -510,7 +513,8 @@ func TestCompactionOfTransactions(t *testing.T) {
 func (w *world) dataRecords(n *Node, topic string) (count int) {
 	log := n.storage.Log(topic, 0)
 	for batch, err := range log.Batches(0, log.EndOffset()) {
-		if w.must(err); !batch.IsControl() {
+		w.must(err)
+		if !batch.IsControl() {
 			count += int(batch.Count())
 		}
 	}
@@ -538,7 +542,8 @@ func TestTransactionEndsOnAFullDisk(t *testing.T) {
 			if commit {
 				x.want(x.produce("a", "next"), protocol.NotEnoughReplicas)
 			}
-			if synctest.Wait(); n.transactions.Metrics().Open != 0 || len(n.storage.Full()) == 0 {
+			synctest.Wait()
+			if n.transactions.Metrics().Open != 0 || len(n.storage.Full()) == 0 {
 				t.Errorf("figures %+v, full %v", n.transactions.Metrics(), n.storage.Full())
 			}
 			w.mem.SetCapacity(0)
@@ -619,10 +624,12 @@ func TestTwoPhaseCommit(t *testing.T) {
 			}
 			body, ok := bytes.CutSuffix(frame, append(bytes.Repeat([]byte{0xff}, 10), 0))
 			var resp kmsg.InitProducerIDResponse
-			if w.must(resp.ReadFrom(body[len(body)-16:])); !ok {
+			w.must(resp.ReadFrom(body[len(body)-16:]))
+			if !ok {
 				t.Fatalf("response %x", frame)
 			}
-			if x.want(protocol.Code(resp.ErrorCode), row.want); row.want == protocol.None {
+			x.want(protocol.Code(resp.ErrorCode), row.want)
+			if row.want == protocol.None {
 				x.Epoch = resp.ProducerEpoch
 				x.work(1)
 				time.Sleep(3 * time.Minute)

@@ -67,7 +67,8 @@ func TestAbortStaysAnAbortAfterAnUncleanElection(t *testing.T) {
 					x.work(2)
 				}
 				r.electBehind("a")
-				if x.wantRead("a"); nextIsOpen {
+				x.wantRead("a")
+				if nextIsOpen {
 					x.wantCommitRefused()
 				}
 				x.work(3)
@@ -77,7 +78,8 @@ func TestAbortStaysAnAbortAfterAnUncleanElection(t *testing.T) {
 				if told := r.findingsOf(2); !strings.Contains(told, "[transactions_aborted]") {
 					r.Errorf("health says: %s", told)
 				}
-				if r.awaitRecovered("a"); len(r.image().TopicByName("a").Partition(0).LastKnownELR) > 0 {
+				r.awaitRecovered("a")
+				if len(r.image().TopicByName("a").Partition(0).LastKnownELR) > 0 {
 					r.Error("the last leader is still recorded")
 				}
 			})
@@ -96,7 +98,8 @@ func TestUncleanElectionKeepsACommitThatItsCoordinatorKnows(t *testing.T) {
 							x.ok(x.end(true))
 							x.wantDone("1")
 						}
-						if r.stop(1); commit == "without a leader" {
+						r.stop(1)
+						if commit == "without a leader" {
 							x.ok(x.end(true))
 						}
 						r.start(2)
@@ -127,7 +130,8 @@ func TestCommitFailsIfAnElectionMayHaveLostItsRecords(t *testing.T) {
 						x.wantDone("1")
 						r.stop(2)
 						x.work(2)
-						if r.electBehind(topic); lastLeaderReturns {
+						r.electBehind(topic)
+						if lastLeaderReturns {
 							r.start(1)
 						}
 						x.wantCommitRefused()
@@ -154,12 +158,14 @@ func TestElectionThatLosesNothingAbortsNothing(t *testing.T) {
 						r.startInSync(topic)
 						x.work(2)
 						r.stop(2)
-						if r.kill(1); commit == "at the stop" {
+						r.kill(1)
+						if commit == "at the stop" {
 							x.ok(x.end(true))
 						}
 						r.startAndLead(topic)
 						elapse(5 * time.Second)
-						if r.start(1); commit == "after the election" {
+						r.start(1)
+						if commit == "after the election" {
 							x.ok(x.end(true))
 						}
 						x.wantDone("2")
@@ -208,7 +214,8 @@ func TestUncleanLeaderWaitsForTheCoordinator(t *testing.T) {
 			warns := func() bool { return strings.Contains(r.findingsOf(2), "[transactions_undecided]") }
 			r.await("the finding", warns)
 			r.start(3)
-			if r.awaitRecovered("a"); !aborted {
+			r.awaitRecovered("a")
+			if !aborted {
 				x.wantCommitRefused()
 			}
 			x.work(2)

@@ -144,7 +144,8 @@ func (a *App) changeACLs(ctx context.Context, cl *kgo.Client, bindings []acl.Bin
 	failures := &items{app: a}
 	var changed []acl.Binding
 	for i, b := range bindings {
-		if failures.check(b.String(), client.NewProblem(errs[i], "")); errs[i] == nil {
+		failures.check(b.String(), client.NewProblem(errs[i], ""))
+		if errs[i] == nil {
 			changed = append(changed, b)
 		}
 	}

@@ -21,7 +21,8 @@ func TestUncleanElectionNamesTheRealLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	plan := []client.Election{{Topic: "t", Leader: -1, Candidate: 7}}
-	if client.Elect(t.Context(), cl, plan, true); !plan[0].Elected || plan[0].Candidate != 1 {
+	client.Elect(t.Context(), cl, plan, true)
+	if !plan[0].Elected || plan[0].Candidate != 1 {
 		t.Errorf("%+v", plan[0])
 	}
 }

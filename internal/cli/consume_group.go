@@ -52,7 +52,8 @@ const idlePollsBeforeNote = 10
 
 // noteIdle says once what a member waits for, when it has been stalled for a while.
 func (r *groupReading) noteIdle(stalled bool, what string) {
-	if r.idlePolls++; !stalled {
+	r.idlePolls++
+	if !stalled {
 		r.idlePolls = 0
 	} else if r.idlePolls == idlePollsBeforeNote {
 		r.app.Notef("ottla: group %s: waiting for %s", r.flags.group, what)

@@ -75,7 +75,8 @@ func (a *App) withDelayTopic(ctx context.Context, l *link, name string, run func
 		return err
 	}
 	failures := &items{app: a, names: client.TopicNames(describing, cl)}
-	if failures.check("topic "+name, all[0].Error); all[0].Error != nil {
+	failures.check("topic "+name, all[0].Error)
+	if all[0].Error != nil {
 		return failures.result()
 	}
 	return run(ctx, cl, &all[0])

@@ -15,7 +15,8 @@ func unescape(text string) (string, error) {
 			b.WriteByte(text[i])
 			continue
 		}
-		if i++; i == len(text) {
+		i++
+		if i == len(text) {
 			return "", fmt.Errorf("%q ends in a backslash", text)
 		}
 		switch text[i] {

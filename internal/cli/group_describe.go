@@ -36,7 +36,8 @@ func (a *App) describeGroups(ctx context.Context, cl *kgo.Client, names []string
 	}
 	failures := &items{app: a, names: client.GroupNames(ctx, cl)}
 	for i, g := range groups {
-		if failures.check("group "+g.Name, g.Error); g.Error != nil || g.Type != client.ShareGroup {
+		failures.check("group "+g.Name, g.Error)
+		if g.Error != nil || g.Type != client.ShareGroup {
 			continue
 		}
 		if groups[i].InFlight, err = client.ListInFlight(ctx, cl, g.Name); err != nil {

@@ -92,7 +92,8 @@ func (a *App) printLogin(profile string, who *client.Identity, tried bool) error
 		}
 	}
 	return a.Print(result, func(w io.Writer) {
-		if fmt.Fprintln(w, "logged in to", profile); who != nil {
+		fmt.Fprintln(w, "logged in to", profile)
+		if who != nil {
 			fmt.Fprintf(w, "principal: %s\ngroups: %s\n", who.Principal, groupsText(who))
 		}
 	})

@@ -102,7 +102,8 @@ ottla mirror create standby --from site-a:9092 --topic 'orders.*' --acls --confi
 			return a.commandMirror(cmd.Context(), l, c, func(r *mirror.Result) string { return createdLine(r, c.Name) })
 		},
 	}
-	if f.add(a, cmd.Flags()); action == mirror.Check {
+	f.add(a, cmd.Flags())
+	if action == mirror.Check {
 		cmd.Use, cmd.Short = "check NAME [--from HOST]", "Show what a mirror would copy, which rights it lacks, and what cannot be copied"
 		cmd.Long = cmd.Short + ".\nIt takes the flags of create, and changes nothing. Without --from it checks a mirror that exists."
 		cmd.Example = example("ottla mirror check old --from kafka.example.com:9092 --from-config hosted.properties\nottla mirror check old")

@@ -270,7 +270,8 @@ func loadTable(c placement.Cluster, moves []placement.Move) *table {
 		for _, ids := range all {
 			for i, id := range ids {
 				racks[id] = "(offline)"
-				if replicas[id]++; i == 0 {
+				replicas[id]++
+				if i == 0 {
 					leaders[id]++
 				}
 			}

@@ -128,7 +128,8 @@ func (e *recordEncoder) join(ctx context.Context, chunks <-chan *encodedChunk, o
 }
 
 func (e *recordEncoder) warn(text string) {
-	if e.warnings++; e.warnings <= maxSchemaWarnings {
+	e.warnings++
+	if e.warnings <= maxSchemaWarnings {
 		e.notef("ottla: warning: %s", text)
 	} else if e.warnings == maxSchemaWarnings+1 {
 		e.notef("ottla: further warnings about fields are not shown")

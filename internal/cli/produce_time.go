@@ -33,7 +33,8 @@ func (f *produceFlags) deliver(ctx context.Context, cl *kgo.Client, r *kgo.Recor
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.deliveryTimeout)
 	cl.Produce(ctx, r, func(r *kgo.Record, err error) {
-		if cancel(); errors.Is(err, context.DeadlineExceeded) {
+		cancel()
+		if errors.Is(err, context.DeadlineExceeded) {
 			err = kgo.ErrRecordTimeout
 		}
 		done(r, err)

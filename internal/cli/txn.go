@@ -83,7 +83,8 @@ func (a *App) describeTxns(ctx context.Context, cl *kgo.Client, ids []string) er
 	failures := &items{app: a}
 	table := newTable("TRANSACTIONAL-ID", "STATE", "#PRODUCER", "#EPOCH", "#COORDINATOR", "#TIMEOUT", "STARTED", "PARTITIONS")
 	for _, d := range all {
-		if failures.check("transactional id "+d.ID, d.Error); d.Error == nil {
+		failures.check("transactional id "+d.ID, d.Error)
+		if d.Error == nil {
 			timeout := time.Duration(d.TimeoutMs) * time.Millisecond
 			table.row(d.ID, d.State, d.ProducerID, d.ProducerEpoch, d.Coordinator, timeout, display.UnixMilli(d.StartMs), display.Partitions(d.Partitions))
 		}

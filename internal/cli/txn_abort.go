@@ -49,7 +49,8 @@ func (a *App) abortOngoing(ctx context.Context, cl *kgo.Client, id string, dryRu
 	if err != nil {
 		return err
 	}
-	if a.Warn(warnings); dryRun {
+	a.Warn(warnings)
+	if dryRun {
 		return a.printDryRun()
 	}
 	if err := client.AbortTxn(ctx, cl, id); err != nil {
@@ -66,7 +67,8 @@ func (a *App) abortHanging(ctx context.Context, cl *kgo.Client, at client.OpenTx
 	if err != nil {
 		return err
 	}
-	if a.Warn(warnings); dryRun {
+	a.Warn(warnings)
+	if dryRun {
 		return a.printDryRun()
 	}
 	t, err := client.AbortHangingTxn(ctx, cl, in, at.FirstOffset)

@@ -45,7 +45,8 @@ func yamlNode(tokens *json.Decoder) (*yaml.Node, error) {
 		}
 		_, err = tokens.Token()
 	case string:
-		if n.SetString(token); ambiguousYAML().MatchString(token) || strings.ContainsAny(token, "\t\u0085\u2028\u2029") {
+		n.SetString(token)
+		if ambiguousYAML().MatchString(token) || strings.ContainsAny(token, "\t\u0085\u2028\u2029") {
 			n.Style = yaml.DoubleQuotedStyle
 		}
 	case nil:

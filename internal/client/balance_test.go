@@ -25,7 +25,8 @@ func TestRoomOfABroker(t *testing.T) {
 		"drained":         {dirs{{TotalBytes: 100, UsableBytes: 90, IsCordoned: true}}, placement.Broker{Cordoned: true, Room: 70, Measured: true}},
 	} {
 		got := placement.Broker{Cordoned: row.want.Cordoned}
-		if setRoom(&got, row.dirs, 80); got != row.want {
+		setRoom(&got, row.dirs, 80)
+		if got != row.want {
 			t.Errorf("%s: %+v, want %+v", name, got, row.want)
 		}
 	}

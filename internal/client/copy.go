@@ -207,7 +207,8 @@ func (c *copying) flush(ctx context.Context) error {
 		began := time.Now()
 		flushing, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.Timeout)
 		err := c.writer.Flush(flushing)
-		if cancel(); err == nil || ctx.Err() != nil || c.pace.throttledUntil().Before(began) {
+		cancel()
+		if err == nil || ctx.Err() != nil || c.pace.throttledUntil().Before(began) {
 			return err
 		}
 	}

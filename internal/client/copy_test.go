@@ -34,7 +34,8 @@ func TestNewestPrefersTheKeyAsItIsGiven(t *testing.T) {
 		}
 		for given, want := range map[string]string{`7`: `7`, `"7"`: `"7"`, `eve`: `eve`, `8`: `"8"`} {
 			found, err := client.Newest(r.Context(), r.Kafka, client.KeyQuery{Topic: "t", Key: client.Key{Bytes: []byte(given), JSON: true}, Timeout: patience})
-			if r.Check(nil, err); string(found.Record.Key) != want {
+			r.Check(nil, err)
+			if string(found.Record.Key) != want {
 				r.Errorf("%s has found the key %s", given, found.Record.Key)
 			}
 		}

@@ -146,7 +146,8 @@ func observeQuorum(ctx context.Context, from kmsg.Requestor, brokers []int32) (q
 		if err != nil {
 			return nil, err
 		}
-		if q.Observe(answer.raw); q.Complete(brokers) {
+		q.Observe(answer.raw)
+		if q.Complete(brokers) {
 			break
 		}
 		if !xsync.Sleep(ctx, quorumPoll) {

@@ -49,7 +49,8 @@ func (l *memoryLog) produce() {
 		r.Key = []byte("wanted")
 	}
 	l.partitions[p] = append(l.partitions[p], r)
-	if l.ends[p]++; l.IntN(10) == 0 {
+	l.ends[p]++
+	if l.IntN(10) == 0 {
 		l.ends[p] += l.Int64N(1 << l.IntN(20))
 	}
 }
@@ -158,7 +159,8 @@ func TestPagesOfAChangingTopicShowEachRecordOnce(t *testing.T) {
 	for seed := range uint64(pageSeeds) {
 		l, changes := newMemoryLog(seed), 0
 		l.meanwhile = func() {
-			if changes++; changes < 40 {
+			changes++
+			if changes < 40 {
 				[]func(){l.produce, l.produce, l.produce, l.remove, l.remove, l.addPartition}[l.IntN(6)]()
 			}
 		}

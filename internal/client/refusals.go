@@ -79,7 +79,8 @@ func (r *Refusals) Explain(record *kgo.Record, err error) (atFault bool, _ error
 
 func (r *Refusals) note(version int16, frame []byte) {
 	resp, b := kmsg.ProduceResponse{Version: version}, kbin.Reader{Src: frame}
-	if b.Int32(); resp.IsFlexible() {
+	b.Int32()
+	if resp.IsFlexible() {
 		kmsg.SkipTags(&b)
 	}
 	if resp.ReadFrom(b.Src) != nil || len(resp.Topics) != 1 {

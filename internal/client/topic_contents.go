@@ -45,7 +45,8 @@ func MeasureTopic(ctx context.Context, cl *kgo.Client, name string) (TopicConten
 	}
 	c.Bytes = leaderBytes(ctx, cl, t)
 	described := []Topic{describeTopic(t, nil, nil, c.Policy)}
-	if addBucket(ctx, cl, described); described[0].Bucket != nil && described[0].Bucket.Unknown == 0 {
+	addBucket(ctx, cl, described)
+	if described[0].Bucket != nil && described[0].Bucket.Unknown == 0 {
 		c.RemoteBytes = described[0].Bucket.RemoteBytes
 	}
 	return c, nil

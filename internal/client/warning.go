@@ -46,7 +46,8 @@ const MaxNamed = 10
 func (all Warnings) Lines() (lines []string) {
 	seen, records := map[WarningCode]int64{}, map[WarningCode]int64{}
 	for _, w := range all {
-		if seen[w.Code]++; seen[w.Code] <= MaxNamed {
+		seen[w.Code]++
+		if seen[w.Code] <= MaxNamed {
 			lines = append(lines, w.String())
 		} else {
 			records[w.Code] += w.Records

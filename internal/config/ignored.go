@@ -138,7 +138,8 @@ func (b *Broker) misspeltIn(settings map[string]string, source Source) (found []
 		if b.wouldKeepMore(key, value) {
 			found = append(found, Ignored{name, source, name + " is not a broker config; is " + suggestion(key, value, source) + " meant?", key})
 		}
-		if tried++; tried == maxMisspelt {
+		tried++
+		if tried == maxMisspelt {
 			break
 		}
 	}

@@ -239,7 +239,8 @@ func TestRefusals(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b, err := Load(Sources{File: c.file})
-			if asError(t, err); b != nil {
+			asError(t, err)
+			if b != nil {
 				t.Errorf("got %v", b)
 			}
 			if err.Error() != c.want || strings.Contains(err.Error(), "\n") {

@@ -162,7 +162,8 @@ func unescape(s string) (string, string) {
 			out.WriteByte(s[i])
 			continue
 		}
-		if i++; i == len(s) {
+		i++
+		if i == len(s) {
 			break // a single backslash at the end of the file
 		}
 		switch s[i] {

@@ -34,7 +34,8 @@ func (v *visit) pruneBlock(b block, choices *form) {
 	}
 	for _, row := range b.Table.Rows {
 		for i := range row {
-			if v.pruneCell(&row[i]); choices == nil {
+			v.pruneCell(&row[i])
+			if choices == nil {
 				row[i].Choice = nil
 			}
 		}

@@ -22,7 +22,8 @@ func (c *call) createTopic() error {
 	topic := client.NewTopics{
 		Names: []string{c.name}, Partitions: int32(partitions), ReplicationFactor: int16(replicas), Configs: configs, Timeout: requestTimeout,
 	}
-	if c.showWarnings(topic.Warnings(c.ctx, c.kafka)); c.mustConfirm() {
+	c.showWarnings(topic.Warnings(c.ctx, c.kafka))
+	if c.mustConfirm() {
 		return nil
 	}
 	created, err := client.CreateTopics(c.ctx, c.kafka, topic)

@@ -21,7 +21,8 @@ func (v *visit) topicTabs() (mirrored bool) {
 
 func (v *visit) topicMessages() {
 	if mirrored := v.topicTabs(); !mirrored && !v.useless(actions["produce"].form("produce")) {
-		if v.offer("produce"); v.cluster.Registry != nil {
+		v.offer("produce")
+		if v.cluster.Registry != nil {
 			v.fillFromSchemas(v.page.Actions[0])
 		}
 	}

@@ -117,7 +117,8 @@ func alterEach(v *view, all []alteration, replace bool) (records []metadata.Mess
 		var made []metadata.Message
 		err := v.gaveUp()
 		if absent := checkExists(v, a.at); absent != nil && err == nil {
-			if missing++; missing > maxMissing {
+			missing++
+			if missing > maxMissing {
 				err = absent
 			}
 		}

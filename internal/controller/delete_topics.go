@@ -70,13 +70,15 @@ func deleteTopics(v *view, req *kmsg.DeleteTopicsRequest) ([]metadata.Message, *
 }
 
 func (d *deletion) name(name string) {
-	if d.nTimes[name]++; d.nTimes[name] == 1 {
+	d.nTimes[name]++
+	if d.nTimes[name] == 1 {
 		d.names = append(d.names, name)
 	}
 }
 
 func (d *deletion) id(id metadata.UUID) {
-	if d.idTimes[id]++; d.idTimes[id] == 1 {
+	d.idTimes[id]++
+	if d.idTimes[id] == 1 {
 		d.ids = append(d.ids, id)
 	}
 }
@@ -120,7 +122,8 @@ func (d *deletion) remove(records []metadata.Message, t *metadata.Topic) []metad
 	if err == nil {
 		err = d.v.mutate(t.NumPartitions())
 	}
-	if d.answer(&t.Name, t.ID, err); err != nil {
+	d.answer(&t.Name, t.ID, err)
+	if err != nil {
 		return records
 	}
 	noUser := runas.Setting{At: metadata.ConfigResource{Type: metadata.ResourceTopic, Name: t.Name}}

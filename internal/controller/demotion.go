@@ -194,7 +194,8 @@ func chooseDemoted(img *metadata.Image, verdicts []verdict, allowed int) {
 func (c *Controller) demotionsAllowed(img *metadata.Image) int {
 	brokers := 0
 	for b := range img.Brokers() {
-		if brokers++; !b.Fenced && !hasFeature(b, FeatureStatus) {
+		brokers++
+		if !b.Fenced && !hasFeature(b, FeatureStatus) {
 			return 0
 		}
 	}

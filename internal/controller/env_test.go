@@ -265,7 +265,8 @@ func checkCounts(img *metadata.Image) error {
 			partitions++
 			leaders[p.Leader]++
 			for _, id := range p.Replicas {
-				if all[id]++; !leaderless(p) && !slices.Contains(p.ISR, id) && !slices.Contains(p.Adding, id) {
+				all[id]++
+				if !leaderless(p) && !slices.Contains(p.ISR, id) && !slices.Contains(p.Adding, id) {
 					behind[id]++
 				}
 			}

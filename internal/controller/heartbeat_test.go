@@ -91,7 +91,8 @@ func TestHeartbeatNamesTheProposedOffset(t *testing.T) {
 		go c.CreateTopics(context.Background(), createRequest("a"))
 		synctest.Wait()
 		tag, _ := protocol.Tag(&beatWithin(c, 1, false).UnknownTags, protocol.OffsetTag)
-		if q.commit(); len(tag) != 8 || int64(tag[7]) != c.Image().Offset {
+		q.commit()
+		if len(tag) != 8 || int64(tag[7]) != c.Image().Offset {
 			t.Errorf("offset %v, want %d", tag, c.Image().Offset)
 		}
 	})

@@ -35,7 +35,8 @@ func TestSessionOfAKafkaBroker(t *testing.T) {
 			startKafka(t, c, 2)
 			start(t, c, 3)
 			for range 30 { // a minute of Kafka's default heartbeats, each a little late
-				if pass(2010 * time.Millisecond); c.Image().Broker(2).Fenced {
+				pass(2010 * time.Millisecond)
+				if c.Image().Broker(2).Fenced {
 					t.Fatal("fenced between two heartbeats")
 				}
 				if c.o.Elapsed() > c.o.Config.Metadata.BrokerSessionTimeout && !c.Image().Broker(3).Fenced {
@@ -45,7 +46,8 @@ func TestSessionOfAKafkaBroker(t *testing.T) {
 			}
 			pass(want - time.Millisecond)
 			early := c.Image().Broker(2).Fenced
-			if pass(2 * time.Millisecond); early || !c.Image().Broker(2).Fenced {
+			pass(2 * time.Millisecond)
+			if early || !c.Image().Broker(2).Fenced {
 				t.Errorf("%s: the session does not last %v", set, want)
 			}
 		})

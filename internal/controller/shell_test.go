@@ -58,7 +58,8 @@ func TestRepliesWaitForTheCommit(t *testing.T) {
 		}
 		q.commit()
 		synctest.Wait()
-		if slices.Sort(order[1:]); !slices.Equal(order, []string{"subscriber: a", "first: NONE", "second: TOPIC_ALREADY_EXISTS"}) {
+		slices.Sort(order[1:])
+		if !slices.Equal(order, []string{"subscriber: a", "first: NONE", "second: TOPIC_ALREADY_EXISTS"}) {
 			t.Errorf("order %q", order)
 		}
 	})

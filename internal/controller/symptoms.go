@@ -102,7 +102,8 @@ func (c cluster) noteFlush(broker int32, flush, now time.Duration) (seemsSlow bo
 		s.slow = 0
 		return seemsSlow
 	}
-	if s.slow++; s.slow == 1 {
+	s.slow++
+	if s.slow == 1 {
 		s.slowSince = now
 	}
 	s.slowAt = now

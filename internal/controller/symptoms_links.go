@@ -98,7 +98,8 @@ func (ls links) othersPass(broker int32) bool {
 		if l.has(broker) {
 			continue
 		}
-		if others++; l.wait > 0 {
+		others++
+		if l.wait > 0 {
 			delayed++
 		}
 	}

@@ -104,17 +104,20 @@ func TestHoldsGrowAndAreForgotten(t *testing.T) {
 			t.Fatalf("the hold is %v, want %d s", h.length, want)
 		}
 	}
-	if h.update(metadata.Flapping, now+holdMemory+1); h.length != firstHold {
+	h.update(metadata.Flapping, now+holdMemory+1)
+	if h.length != firstHold {
 		t.Errorf("after good health the hold is %v", h.length)
 	}
 }
 
 func TestInheritedHoldIsAcuteOnlyWithASymptom(t *testing.T) {
 	var h hold
-	if h.inherit(metadata.SlowDisk, time.Hour); h.acute(time.Hour) || h.update(metadata.Healthy, time.Hour) != metadata.SlowDisk {
+	h.inherit(metadata.SlowDisk, time.Hour)
+	if h.acute(time.Hour) || h.update(metadata.Healthy, time.Hour) != metadata.SlowDisk {
 		t.Errorf("inherited: %+v", h)
 	}
-	if h.update(metadata.SlowDisk, time.Hour); !h.acute(time.Hour) {
+	h.update(metadata.SlowDisk, time.Hour)
+	if !h.acute(time.Hour) {
 		t.Errorf("after a symptom: %+v", h)
 	}
 }

@@ -66,7 +66,8 @@ func checkToken(v *view, t *Token) error {
 	}
 	all, own := 0, 0
 	for other := range v.img.DelegationTokens() {
-		if all++; other.Requester == t.Requester {
+		all++
+		if other.Requester == t.Requester {
 			own++
 		}
 	}

@@ -140,7 +140,8 @@ func (c *Check) Run(ctx context.Context) error {
 	folder := raft.Survey(c.FS, d.Path, self, c.Codecs)
 	served := folder.OttlaOnce || slices.ContainsFunc(c.Dirs, func(d Dir) bool { return d.OttlaFiles })
 	c.Takeover = folder.KafkaLast || folder.Started && !served
-	if c.quorum(&folder); len(c.Problems) > 0 || c.Config != nil && served && !c.Takeover {
+	c.quorum(&folder)
+	if len(c.Problems) > 0 || c.Config != nil && served && !c.Takeover {
 		return nil
 	}
 	in, err := raft.Inspect(c.FS, d.Path, self, c.Codecs)

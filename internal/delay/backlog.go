@@ -63,7 +63,8 @@ func (b *backlog) apply(batch record.Batch, r *record.Record, memory int) error 
 	switch {
 	case err != nil:
 		b.invalidBytes += int64(shareOf(batch))
-		if b.invalid++; b.invalid == 1 {
+		b.invalid++
+		if b.invalid == 1 {
 			b.invalidOffset, b.invalidReason = r.Offset, err.Error()
 		}
 	case v.Checkpoint != nil:
@@ -127,7 +128,8 @@ func (b *backlog) shrink(limit int) error {
 		return nil
 	}
 	oldest := b.oldest()
-	if b.ids.forget(oldest); b.memory() <= limit/2 {
+	b.ids.forget(oldest)
+	if b.memory() <= limit/2 {
 		return nil
 	}
 	for order := range b.queues {

@@ -66,7 +66,8 @@ func (f countedFile) Close() error {
 }
 
 func (d *disk) create() (File, error) {
-	if d.open++; d.dir != "" {
+	d.open++
+	if d.dir != "" {
 		f, err := os.CreateTemp(d.dir, "")
 		return countedFile{f, d}, err
 	}
@@ -238,7 +239,8 @@ func TestBacklogEqualsAnUnboundedModel(t *testing.T) {
 		if left := h.backlog.pendingBytes(); left != 0 {
 			t.Fatalf("seed %d: %d bytes count as pending", seed, left)
 		}
-		if h.backlog.close(); h.disk.open != 0 {
+		h.backlog.close()
+		if h.disk.open != 0 {
 			t.Fatalf("seed %d: %d files stay open", seed, h.disk.open)
 		}
 	}

@@ -65,7 +65,8 @@ func (l *leader) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if l.report(err); err != nil {
+		l.report(err)
+		if err != nil {
 			xsync.Sleep(ctx, min(roundInterval<<failures, maxPause))
 			failures = min(failures+1, 8)
 			continue

@@ -96,7 +96,8 @@ func (q *queue) pop() (e entry, err error) {
 	}
 	q.count--
 	q.stored -= int64(e.stored)
-	if r.left--; r.left == 0 {
+	r.left--
+	if r.left == 0 {
 		q.files.release(heap.Pop(&q.runs).(*run).region)
 		return e, nil
 	}

@@ -80,7 +80,8 @@ func (r *Reader) moveEnd(ctx context.Context, p Partition) error {
 	case plan.moves == maxMoves:
 		return fmt.Errorf("the result is incomplete: %s %w", p, ErrOvertaken)
 	default:
-		if plan.moves++; plan.moves == 1 {
+		plan.moves++
+		if plan.moves == 1 {
 			plan.repeats.doubtUntil = passed.until
 		}
 		plan.Until, plan.Epoch = passed.end.Offset, passed.end.KnownEpoch()

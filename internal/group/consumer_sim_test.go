@@ -144,7 +144,8 @@ func (s *consumerSim) act(c *simConsumer) {
 // beats sends the heartbeat that a client sends now; heard tells whether the
 // reply comes back.
 func (s *consumerSim) beats(c *simConsumer, heard bool) {
-	if c.slow--; c.slow <= 0 {
+	c.slow--
+	if c.slow <= 0 {
 		for p := range c.owned {
 			if !c.assigned[p] {
 				delete(c.owned, p)

@@ -42,7 +42,8 @@ func readSubscription(data []byte) (s classicSubscription, ok bool) {
 	for ; n > 0 && b.Ok(); n-- {
 		s.topics = append(s.topics, b.String())
 	}
-	if b.NullableBytes(); s.version < 0 || n < 0 || !b.Ok() {
+	b.NullableBytes()
+	if s.version < 0 || n < 0 || !b.Ok() {
 		return classicSubscription{}, false
 	}
 	if s.version >= 1 {

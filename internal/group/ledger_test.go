@@ -124,7 +124,8 @@ func TestTimerOfAFailedJoinIsCounted(t *testing.T) {
 	e.failing = true
 	e.beat(joining("a", "t"))
 	during := e.m.kept.timers.Load()
-	if e.advance(time.Minute); during == 0 || e.m.kept.timers.Load() != 0 {
+	e.advance(time.Minute)
+	if during == 0 || e.m.kept.timers.Load() != 0 {
 		t.Errorf("%d bytes, and %d after the session timeout", during, e.m.kept.timers.Load())
 	}
 }
@@ -138,7 +139,8 @@ func TestStaticMemberThatKeepsItsIDHasASession(t *testing.T) {
 			t.Fatalf("%+v", resp)
 		}
 	}
-	if e.advance(time.Minute); !e.consumers().empty() {
+	e.advance(time.Minute)
+	if !e.consumers().empty() {
 		t.Error("the silent member stays")
 	}
 }

@@ -29,7 +29,8 @@ func TestMigrationModel(t *testing.T) {
 			s.topic("t", mixedPartitions)
 			for range 400 {
 				before := s.consumers() == nil
-				if s.step(); before != (s.consumers() == nil) {
+				s.step()
+				if before != (s.consumers() == nil) {
 					conversions++
 				}
 			}
@@ -256,7 +257,8 @@ func TestClassicMembersFollowTopics(t *testing.T) {
 		s.act(s.clients[0])
 	}
 	s.topic("t", mixedPartitions)
-	if s.settle(); s.consumers() == nil {
+	s.settle()
+	if s.consumers() == nil {
 		t.Error("the group was downgraded")
 	}
 }

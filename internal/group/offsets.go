@@ -71,7 +71,8 @@ func put(topics map[string]partitions, topic string, partition int32, c committe
 
 func remove(topics map[string]partitions, topic string, partition int32) {
 	p := topics[topic]
-	if delete(p, partition); len(p) == 0 {
+	delete(p, partition)
+	if len(p) == 0 {
 		delete(topics, topic)
 	}
 }
@@ -524,7 +525,8 @@ func (m *Machine) forget(group, topic string, partition int32) {
 	}
 	m.uncommit(offsets.committed, topic, partition)
 	for producer, topics := range offsets.pending {
-		if m.uncommit(topics, topic, partition); len(topics) == 0 {
+		m.uncommit(topics, topic, partition)
+		if len(topics) == 0 {
 			delete(offsets.pending, producer)
 		}
 	}

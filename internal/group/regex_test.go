@@ -174,7 +174,8 @@ func TestMatchGivesUp(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	turns := 0
 	m.begun = func() {
-		if turns++; turns == 3 {
+		turns++
+		if turns == 3 {
 			cancel()
 		}
 	}

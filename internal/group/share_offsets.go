@@ -156,7 +156,8 @@ func (c *Coordinator) administer(ctx context.Context, reqMeter *meter.Meter, gro
 		case g.job(at) != nil:
 			return nil, shareBusy
 		}
-		switch plan(g, at.Image); {
+		plan(g, at.Image)
+		switch {
 		case len(job.ops) == 0 && !job.dropGroup:
 			return nil, nil
 		case reqMeter.Add(len(job.ops)*opBytes) != nil, job.verb == state.Initialize && m.admit(group, keptGroup+len(job.ops)*keptSharePartition) != nil:

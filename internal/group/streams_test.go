@@ -202,7 +202,8 @@ func TestStandbyIsPromotedInOneHeartbeat(t *testing.T) {
 	x, y := a.start("x"), a.start("y")
 	a.settle()
 	a.stop(x)
-	if a.heartbeat(y); a.count(streams.Active) != 6 {
+	a.heartbeat(y)
+	if a.count(streams.Active) != 6 {
 		t.Errorf("it runs %v", y.running)
 	}
 }
@@ -216,7 +217,8 @@ func TestStreamsInitialDelay(t *testing.T) {
 		}
 	}
 	a.advance(3 * time.Second)
-	if a.heartbeat(a.threads[1]); a.count(streams.Active) != 3 {
+	a.heartbeat(a.threads[1])
+	if a.count(streams.Active) != 3 {
 		t.Errorf("it runs %v", a.threads[1].running)
 	}
 }
@@ -247,7 +249,8 @@ func TestTopologyChangesWhileEmpty(t *testing.T) {
 		t.Fatalf("beside the old topology: %v", code)
 	}
 	a.stop(old)
-	if a.settle(); a.count(streams.Active) != 7 {
+	a.settle()
+	if a.count(streams.Active) != 7 {
 		t.Errorf("it runs %v", slices.Collect(maps.Keys(a.threads[0].running)))
 	}
 }
@@ -267,7 +270,8 @@ func TestWarmUp(t *testing.T) {
 			t.Fatalf("after 100 s: %v and %v", x.running, y.running)
 		}
 		a.reload()
-		if a.settle(); !reflect.DeepEqual(y.running.Wire().ActiveTasks[0], warming[0]) {
+		a.settle()
+		if !reflect.DeepEqual(y.running.Wire().ActiveTasks[0], warming[0]) {
 			t.Errorf("it warmed up %v and runs %v", warming, y.running)
 		}
 		a.checkSettled()
@@ -278,11 +282,13 @@ func TestWarmUpEndsWhenTheOwnerLeaves(t *testing.T) {
 	a := newApplication(t, 1)
 	a.cfg.StreamsGroups.Default.Warmup = time.Hour
 	x, y := a.start("x"), a.start("y")
-	if a.settle(); !y.running.Has(streams.Warmup) {
+	a.settle()
+	if !y.running.Has(streams.Warmup) {
 		t.Fatalf("it runs %v", y.running)
 	}
 	a.stop(x)
-	if a.heartbeat(y); a.count(streams.Active) != 6 {
+	a.heartbeat(y)
+	if a.count(streams.Active) != 6 {
 		t.Errorf("it runs %v", y.running)
 	}
 }

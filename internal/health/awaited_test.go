@@ -10,7 +10,8 @@ func TestAnElectionAwaitsNoRunningBroker(t *testing.T) {
 	} {
 		var r Report
 		c := Cluster{Brokers: []int32{1}, Topics: []Topic{{Name: "t", Partitions: []Partition{{Leader: -1, Replicas: []int32{1, 2, 3}, ELR: elr}}}}}
-		if c.checkTopics(&r, AnyNode); r.Problems[0].Message != "1 partition has no leader"+want {
+		c.checkTopics(&r, AnyNode)
+		if r.Problems[0].Message != "1 partition has no leader"+want {
 			t.Errorf("with the ELR %v: %s", elr, r.Problems[0].Message)
 		}
 	}

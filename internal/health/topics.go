@@ -76,7 +76,8 @@ type tally struct {
 }
 
 func (t *tally) add(topic string, p *Partition, inSync []int32, runs map[int32]bool) {
-	if t.partitions++; len(t.topics) == 0 || t.topics[len(t.topics)-1] != topic {
+	t.partitions++
+	if len(t.topics) == 0 || t.topics[len(t.topics)-1] != topic {
 		t.topics = append(t.topics, topic)
 	}
 	for _, id := range p.Replicas {

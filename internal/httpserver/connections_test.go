@@ -220,7 +220,8 @@ func TestFailedHandshakesAreReported(t *testing.T) {
 		}()
 		reported := false
 		o := Options{LoginFailed: func(netip.Addr, string, error) { reported = true }}
-		if o.reportHandshake(tls.Server(server, new(tls.Config))); reported != want {
+		o.reportHandshake(tls.Server(server, new(tls.Config)))
+		if reported != want {
 			t.Errorf("%q is reported: %t", sent, reported)
 		}
 	}

@@ -50,10 +50,12 @@ func TestScrapersMayUseAnyName(t *testing.T) {
 	}{{"/metrics", "", http.StatusOK}, {"/metrics", "en", http.StatusForbidden}, {"/debug/pprof/cmdline", "", http.StatusForbidden}} {
 		r, w := httptest.NewRequest(http.MethodGet, "http://ottla.kafka.svc:9644"+c.path, nil), httptest.NewRecorder()
 		r.RemoteAddr = "127.0.0.1:5"
-		if r.Header.Set("User-Agent", "Prometheus/3.5.0"); c.language != "" {
+		r.Header.Set("User-Agent", "Prometheus/3.5.0")
+		if c.language != "" {
 			r.Header.Set("Accept-Language", c.language)
 		}
-		if testHandler(t, nil).ServeHTTP(w, r); w.Code != c.want {
+		testHandler(t, nil).ServeHTTP(w, r)
+		if w.Code != c.want {
 			t.Errorf("%+v: %d", c, w.Code)
 		}
 	}

@@ -33,7 +33,8 @@ func TestForwardedAddress(t *testing.T) {
 		for line := range strings.Lines(c.lines) {
 			r.Header.Add("X-Forwarded-For", line)
 		}
-		if handler(o).ServeHTTP(httptest.NewRecorder(), r); got != c.want {
+		handler(o).ServeHTTP(httptest.NewRecorder(), r)
+		if got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
 	}

@@ -186,7 +186,8 @@ func TestClockThatJumpsBack(t *testing.T) {
 	if s.Pacing() {
 		t.Error("a flush in the future keeps the disk paced")
 	}
-	if s.Flushed(3 * time.Millisecond); s.Stats().FlushLatency != 3*time.Millisecond {
+	s.Flushed(3 * time.Millisecond)
+	if s.Stats().FlushLatency != 3*time.Millisecond {
 		t.Errorf("the interval has not ended: %+v", s.Stats())
 	}
 }

@@ -67,7 +67,8 @@ func (x *clientTest) step(what string, c *Client, wait time.Duration, requests i
 	x.Helper()
 	time.Sleep(wait)
 	x.kdc.Requests.Store(0)
-	if x.expect(what, x.connect(c, "N1"), want); x.kdc.Requests.Load() != requests {
+	x.expect(what, x.connect(c, "N1"), want)
+	if x.kdc.Requests.Load() != requests {
 		x.Errorf("%s: %d requests to the KDC, want %d", what, x.kdc.Requests.Load(), requests)
 	}
 }
@@ -282,7 +283,8 @@ func TestDoubtByAForeignTicketEnds(t *testing.T) {
 			x.finish(foreign.token(foreign.attempt()), types.EncryptionKey{})
 			time.Sleep(time.Second)
 			x.wantDoubt("before "+name, true)
-			if end(x); x.server.InDoubt() {
+			end(x)
+			if x.server.InDoubt() {
 				x.Errorf("%s does not end the doubt", name)
 			}
 		})

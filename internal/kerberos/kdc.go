@@ -53,7 +53,8 @@ func (k *kdcClient) ask(ctx context.Context, request interface{ Marshal() ([]byt
 		}
 		err = fmt.Errorf("%s: %w", addr, err)
 		// Also if the caller gives up first: its next attempt then begins with another KDC.
-		if k.failures++; ctx.Err() != nil {
+		k.failures++
+		if ctx.Err() != nil {
 			break
 		}
 	}

@@ -237,11 +237,13 @@ func TestReplay(t *testing.T) {
 			}
 		})
 	}
-	if all.Wait(); admitted.Load() != 1 {
+	all.Wait()
+	if admitted.Load() != 1 {
 		t.Errorf("one token was admitted %d times", admitted.Load())
 	}
 	_, err := r.finish(bytes.Replace(token, []byte("kafka"), []byte("KAFKA"), 1), a.auth.SubKey)
-	if r.expect("renamed", err, "replay"); !errors.As(err, new(Retriable)) {
+	r.expect("renamed", err, "replay")
+	if !errors.As(err, new(Retriable)) {
 		t.Error("a client must try again after a replay")
 	}
 }
@@ -268,7 +270,8 @@ func TestReplaysAreBounded(t *testing.T) {
 		t.Errorf("after a flood: %d entries, or a replay is admitted, or its victim is not", len(r.seen))
 	}
 	later := now.Add(time.Hour)
-	if r.add(alice, []byte("third"), later, later); len(r.seen) != 1 || r.add(alice, []byte("second"), now.Add(time.Second), now) {
+	r.add(alice, []byte("third"), later, later)
+	if len(r.seen) != 1 || r.add(alice, []byte("second"), now.Add(time.Second), now) {
 		t.Errorf("after an hour: %d entries, or a clock that is set back admits a replay", len(r.seen))
 	}
 }

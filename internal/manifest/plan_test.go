@@ -17,7 +17,8 @@ func TestValidationEndsWithoutAnAnswer(t *testing.T) {
 		for range 3 {
 			p.add(Change{}, func(context.Context, bool) error { requests++; return err })
 		}
-		if p.validate(t.Context()); requests != want {
+		p.validate(t.Context())
+		if requests != want {
 			t.Errorf("%v: %d requests, want %d", err, requests, want)
 		}
 	}

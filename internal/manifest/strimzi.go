@@ -209,7 +209,8 @@ func (p *Plan) warnOfStrimziClusters() {
 	for _, t := range p.manifest.Topics {
 		clusters[t.strimziCluster] = true
 	}
-	if delete(clusters, ""); len(clusters) > 1 {
+	delete(clusters, "")
+	if len(clusters) > 1 {
 		p.warnf("the label strimzi.io/cluster names several clusters (%s), but all topics go to this one", strings.Join(slices.Sorted(maps.Keys(clusters)), ", "))
 	}
 }

@@ -36,7 +36,8 @@ func (m *Manifest) exportTopics(ctx context.Context, o Options) error {
 		t := topics[name]
 		own := configs[name].declared()
 		configs[name].addUser(own, o.Self)
-		if delete(own, config.PruneKeep); len(own) > 0 {
+		delete(own, config.PruneKeep)
+		if len(own) > 0 {
 			t.Configs = own
 		}
 		if t.Configs != nil && configs[name].find(config.TopicDurability).Value != nil { // Apache Kafka has other rules
@@ -67,7 +68,8 @@ func (m *Manifest) omitRefused() {
 	}
 	for range 2 { // without its target, a topic's other keys for delays are refused
 		for _, v := range refusals(m.Topics) {
-			if delete(byName[v.Topic], v.Config); v.Config == config.DelayTarget {
+			delete(byName[v.Topic], v.Config)
+			if v.Config == config.DelayTarget {
 				delete(byName[v.Topic], config.RunAs)
 			}
 			m.notef("%s of topic %s is left out: %s", v.Config, v.Topic, v.Problem)

@@ -68,7 +68,8 @@ func TestACLsAreTranslated(t *testing.T) {
 		if !maps.Equal(p.here, acls(c.want)) || len(p.obstacles) > 0 != c.obstacle || p.unsafe != c.unsafe {
 			t.Errorf("%+v: %v, %v", c, p.here.sorted(), p.obstacles)
 		}
-		if p.run(); len(p.create)+len(p.remove) > 0 {
+		p.run()
+		if len(p.create)+len(p.remove) > 0 {
 			t.Errorf("%+v: a second run changes %v and %v", c, p.create, p.remove)
 		}
 	}
@@ -87,7 +88,8 @@ func TestWideACLStaysUntilAllThatReplaceItExist(t *testing.T) {
 		}
 	})
 	p.source = aclSet{}
-	if p.apply(func() {}); len(p.here) > 0 {
+	p.apply(func() {})
+	if len(p.here) > 0 {
 		t.Errorf("%d are left after the revocation", len(p.here))
 	}
 }
@@ -120,7 +122,8 @@ func TestNoRightIsCopiedBesideADenialThatDeniesNothing(t *testing.T) {
 		denial.Principal = c.denied
 		p := &aclPlan{scope: scopeOf(view{state: new(state)}, []string{"a"}, nil), here: aclSet{}, own: aclSet{}, adopted: aclSet{}}
 		p.source, p.logins, p.inSource = aclSet{right: true, denial: true}, c.here, acl.Identity{GroupsClaim: "groups", People: c.source}
-		if p.apply(func() {}); !p.here[denial] || p.here[right] == c.stops || p.unsafe != c.stops || len(p.narrowed) > 0 != c.notices {
+		p.apply(func() {})
+		if !p.here[denial] || p.here[right] == c.stops || p.unsafe != c.stops || len(p.narrowed) > 0 != c.notices {
 			t.Errorf("case %d: %v, %v, %v", i, p.here.sorted(), p.obstacles, p.narrowed)
 		}
 	}

@@ -99,7 +99,8 @@ func NarrowACLs(img *metadata.Image, name string, created []string) *controller.
 	}
 	v := view{s, name, img}
 	p := localACLPlan(v, newACLScope(v, nil, created))
-	if p.closeForeign(); len(p.remove) == 0 && slices.Equal(p.scope.topics.prefixes, newACLScope(v, nil, nil).topics.prefixes) {
+	p.closeForeign()
+	if len(p.remove) == 0 && slices.Equal(p.scope.topics.prefixes, newACLScope(v, nil, nil).topics.prefixes) {
 		return nil
 	}
 	// Any note raises the version, so the coordinator cannot add a right that it has decided without these topics.
@@ -213,7 +214,8 @@ func (s *Service) addACLs(ctx context.Context, v view, src *source, c *controlle
 	if err != nil {
 		return err
 	}
-	if p.run(); p.unsafe {
+	p.run()
+	if p.unsafe {
 		return p.obstacle()
 	}
 	p.addTo(v, c)

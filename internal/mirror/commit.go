@@ -130,7 +130,8 @@ func (m *mirror) moveGroups(ctx context.Context, v view, groups link.Groups, mov
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if delete(c.problems, name); err != nil {
+		delete(c.problems, name)
+		if err != nil {
 			c.problems[name] = "its offsets are not committed here: " + err.Error()
 		} else if len(own) > 0 {
 			c.own[name] = fmt.Sprintf("it has read %s in this cluster, so its offsets here no longer follow the source. "+

@@ -69,7 +69,8 @@ func (c *comparison) addRecords(theirs record.Batch, digests map[int64]uint64, s
 		case has:
 			c.equal++
 		case r.Offset >= start:
-			if c.missing++; c.missing == 1 {
+			c.missing++
+			if c.missing == 1 {
 				c.firstMissing = r.Offset
 			}
 		}

@@ -162,7 +162,8 @@ func (f *fetcher) fetch(ctx context.Context, v view, src *source) error {
 		xsync.Sleep(ctx, time.Millisecond)
 		return nil
 	}
-	if <-c.done; c.err != nil {
+	<-c.done
+	if c.err != nil {
 		return c.err
 	}
 	if c.refused || c.throttle > longThrottle {

@@ -53,7 +53,8 @@ func readGroups(ctx context.Context, v view, src *source, topics []string, stabl
 	}
 	listing, cancel := context.WithTimeout(ctx, requestTimeout)
 	listed, err := kadm.NewClient(src.Client).ListGroups(listing)
-	if cancel(); err != nil {
+	cancel()
+	if err != nil {
 		g.unlisted = fmt.Errorf("not all groups are known: %w", src.unreachable(err))
 	}
 	var names, shares []string
@@ -128,7 +129,8 @@ func (g *sourceGroups) unanswered() error {
 
 // refused takes the error with which the source has answered for a group.
 func (g *sourceGroups) refused(name string, err error) {
-	switch delete(g.offsets, name); {
+	delete(g.offsets, name)
+	switch {
 	case errors.Is(err, kerr.GroupIDNotFound):
 	case errors.Is(err, kerr.GroupAuthorizationFailed):
 		g.problems[name] = hiddenGroup
@@ -187,7 +189,8 @@ func (g *sourceGroups) active(ctx context.Context, src *source) (active []string
 		if state == "" {
 			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 			described, err := kadm.NewClient(src.Client).DescribeGroups(ctx, name)
-			if cancel(); err != nil {
+			cancel()
+			if err != nil {
 				return nil, src.unreachable(err)
 			}
 			state = described[name].State

@@ -41,7 +41,8 @@ func wholeBatches(response []byte, codecs *record.Codecs) (batches []byte, conve
 			return batches, converted, err
 		}
 		if entry[atMagic] < byte(record.Magic) {
-			if converted++; converted == 1 {
+			converted++
+			if converted == 1 {
 				batches = slices.Clip(batches) // so that the response stays as it is
 			}
 			entry, err = convert(entry, codecs)

@@ -107,7 +107,8 @@ func (g *sourceGroups) checkStarts(ctx context.Context, src *source, status *lin
 				if _, known := starts[topic]; !known {
 					listing, cancel := context.WithTimeout(ctx, requestTimeout)
 					listed, err := kadm.NewClient(src.Client).ListStartOffsets(listing, topic)
-					if cancel(); err != nil {
+					cancel()
+					if err != nil {
 						return src.unreachable(err)
 					}
 					starts[topic] = listed[topic]

@@ -80,7 +80,8 @@ func (s *syncer) round(ctx context.Context, v view) error {
 	if err != nil {
 		return err
 	}
-	if s.watchPromoted(ctx, v, src); v.Promoted && len(v.in(config.Mirroring)) == 0 {
+	s.watchPromoted(ctx, v, src)
+	if v.Promoted && len(v.in(config.Mirroring)) == 0 {
 		return nil // the source may be gone for good
 	}
 	if err := s.followSource(ctx, v, src); err != nil {
@@ -114,7 +115,8 @@ func (s *syncer) followSource(ctx context.Context, v view, src *source) error {
 	if err != nil {
 		return err
 	}
-	if s.rounds++; slow {
+	s.rounds++
+	if slow {
 		s.slowProblems, s.slowNotices = link.Lines("topic", sv.problems), link.Lines("topic", sv.notices)
 		switch err = s.followACLs(ctx, src); {
 		case err == nil:

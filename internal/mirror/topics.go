@@ -84,7 +84,8 @@ func (sv *survey) describe(ctx context.Context, src *source, names []string) err
 		}
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		resp, err := req.RequestWith(ctx, src)
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return src.unreachable(err)
 		}
 		for _, r := range resp.Resources {

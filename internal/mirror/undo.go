@@ -77,7 +77,8 @@ func (m *mirror) planUndo(ctx context.Context, v view, src *source, c *link.Comm
 		case !v.notes[name].promoted():
 		case len(c.Topics) == 0 && !v.Promoted: // it was promoted on its own
 		case v.img.TopicByName(name) == nil:
-			if maps.Copy(change.Notes, (&note{Own: v.notes[name].Own}).as(name)); why == link.OnlyInSource {
+			maps.Copy(change.Notes, (&note{Own: v.notes[name].Own}).as(name))
+			if why == link.OnlyInSource {
 				notices[name] = "it was deleted here, and returns as a new copy"
 			}
 		case why != "" && len(c.Topics) > 0:

@@ -77,7 +77,8 @@ func with(all map[string]string, changes map[string]*string) map[string]string {
 	next := map[string]string{}
 	maps.Copy(next, all)
 	for key, value := range changes {
-		if delete(next, key); value != nil {
+		delete(next, key)
+		if value != nil {
 			next[key] = *value
 		}
 	}
@@ -113,7 +114,8 @@ func (m *mirror) followAll(ctx context.Context, k *valueKind, there values) (fai
 			continue
 		}
 		if !noted {
-			if room--; room < 0 || len(subject) > maxNotedName {
+			room--
+			if room < 0 || len(subject) > maxNotedName {
 				failed[subject] = fmt.Sprintf("a mirror follows at most %d, with names of up to %d bytes", maxNotedGroups, maxNotedName)
 				continue
 			}

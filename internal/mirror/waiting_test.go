@@ -72,7 +72,8 @@ func TestSnapshotEndsWithItsTopic(t *testing.T) {
 	q.add(newSnapshot(nil, moment{}, needing(2)))
 	status := statusWith(link.Partition{Matches: true, End: 5})
 	status.Topics[0].ID = "copied anew"
-	if q.advance(status); q.usable != nil || len(q.waiting) > 0 {
+	q.advance(status)
+	if q.usable != nil || len(q.waiting) > 0 {
 		t.Errorf("left are %+v", q)
 	}
 }

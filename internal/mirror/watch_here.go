@@ -115,7 +115,8 @@ func (s *Service) addUse(u *use, t *metadata.Topic, n *note) {
 		if n.ID == metadata.FormatUUID(t.ID) && int(placed.ID) < len(n.Cuts) {
 			end -= n.Cuts[placed.ID].FirstOwn()
 		}
-		if u.Partitions++; end > 0 {
+		u.Partitions++
+		if end > 0 {
 			u.Own[t.Name] += end
 		}
 	}

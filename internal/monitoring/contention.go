@@ -54,7 +54,8 @@ var (
 func (c *contention) begin() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.users++; c.users == 1 {
+	c.users++
+	if c.users == 1 {
 		c.turnOff = c.turnOn()
 	}
 }
@@ -62,7 +63,8 @@ func (c *contention) begin() {
 func (c *contention) end() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.users--; c.users == 0 {
+	c.users--
+	if c.users == 0 {
 		c.turnOff()
 	}
 }

@@ -137,7 +137,8 @@ func (r remoteLags) requests(timestamp int64) (all []*kmsg.ListOffsetsRequest) {
 				req = kmsg.NewPtrListOffsetsRequest()
 				all = append(all, req)
 			}
-			if count++; len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != topic {
+			count++
+			if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != topic {
 				req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: topic})
 			}
 			t := &req.Topics[len(req.Topics)-1]

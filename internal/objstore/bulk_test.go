@@ -39,7 +39,8 @@ func TestDeleteAll(t *testing.T) {
 				return Fault{Err: c.ofDelete}
 			})
 			go func() { done <- DeleteAll(t.Context(), s, numbers(100, c.ofKeys)) }()
-			if synctest.Wait(); s.Count(OpDelete) != parallelDeletes {
+			synctest.Wait()
+			if s.Count(OpDelete) != parallelDeletes {
 				t.Errorf("%d deletes at once", s.Count(OpDelete))
 			}
 			close(answer)

@@ -20,7 +20,8 @@ type tokenService struct {
 }
 
 func (s *tokenService) RoundTrip(r *http.Request) (*http.Response, error) {
-	if s.requests++; s.session == "" {
+	s.requests++
+	if s.session == "" {
 		<-r.Context().Done()
 		return nil, r.Context().Err()
 	}

@@ -240,7 +240,8 @@ func (f *folder) Get(ctx context.Context, key string, pos, length int64) (io.Rea
 	r, w := io.Pipe()
 	err := f.start(ctx, func(opened chan<- error) {
 		file, err := f.open(key)
-		if opened <- err; err != nil {
+		opened <- err
+		if err != nil {
 			return
 		}
 		defer context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })()

@@ -71,7 +71,8 @@ func TestProxy(t *testing.T) {
 		{strings.Replace(right, "http", "https", 1), "https://" + server, "cannot be reached: check ottla.bucket.proxy.url"},
 	} {
 		err := put(t.Context(), open(t, proxy, c[0], "endpoint="+c[1]), "a", "x")
-		if wantError(t, err, c[2]); strings.Contains(fmt.Sprint(err), "hunter2") {
+		wantError(t, err, c[2])
+		if strings.Contains(fmt.Sprint(err), "hunter2") {
 			t.Errorf("the password is in %v", err)
 		}
 	}

@@ -119,7 +119,8 @@ func TestRoles(t *testing.T) {
 	for source, env := range map[string][]string{"instance-role": nil, "web-identity": {"AWS_WEB_IDENTITY_TOKEN_FILE=" + tokenFile, "AWS_ROLE_ARN=writer"}} {
 		issued := 0
 		issue := func(w http.ResponseWriter, format string) {
-			if issued++; issued == 1 {
+			issued++
+			if issued == 1 {
 				w.WriteHeader(http.StatusForbidden)
 				return
 			}
@@ -222,7 +223,8 @@ func TestConfigurationMistakes(t *testing.T) {
 		"shorter than 3":                          {"url=s3://a"},
 	} {
 		_, err := tryOpen(t, addr, changes...)
-		if wantError(t, err, want); strings.Contains(fmt.Sprint(err), "hunter2") {
+		wantError(t, err, want)
+		if strings.Contains(fmt.Sprint(err), "hunter2") {
 			t.Errorf("the secret is in %v", err)
 		}
 	}

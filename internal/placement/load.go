@@ -173,7 +173,8 @@ func (p *planner) spreadCrowded(free []*partition) {
 		if most < 2 || !slices.ContainsFunc(racks, func(b *broker) bool { return most-part.inRack(b) >= 2 }) {
 			continue
 		}
-		if p.spread(part); part.changed() {
+		p.spread(part)
+		if part.changed() {
 			part.reason = cmp.Or(part.reason, RackSpread)
 		}
 	}

@@ -51,7 +51,8 @@ func TestDistinct(t *testing.T) {
 			&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{TopicID: [16]byte{1}}, {TopicID: [16]byte{2}}}},
 		},
 	} {
-		if Distinct(c.request); !reflect.DeepEqual(c.request, c.want) {
+		Distinct(c.request)
+		if !reflect.DeepEqual(c.request, c.want) {
 			t.Errorf("%s: %+v", name, c.request)
 		}
 	}

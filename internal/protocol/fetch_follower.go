@@ -171,7 +171,8 @@ func (f *FetchReader) Err() error { return f.err }
 // nextPartition reads up to the records of the next partition, if there is one.
 func (f *FetchReader) nextPartition() bool {
 	if f.inPartition {
-		if f.endPartition(); f.part.Diverging.EndOffset >= 0 {
+		f.endPartition()
+		if f.part.Diverging.EndOffset >= 0 {
 			f.fail(errFetchResponse)
 		}
 	}
@@ -207,7 +208,8 @@ func (f *FetchReader) beginPartition() {
 	r, size = f.fields()
 	r.int32() // preferred read replica
 	f.records, f.inPartition = max(0, r.uvarint()-1), true
-	if f.consume(&r, size); f.records > f.body.Len() {
+	f.consume(&r, size)
+	if f.records > f.body.Len() {
 		f.fail(errFetchResponse)
 	}
 }
@@ -268,7 +270,8 @@ func (f *FetchReader) consume(r *reader, size int) {
 }
 
 func (f *FetchReader) skip(n int) {
-	if f.peek(n); f.err == nil {
+	f.peek(n)
+	if f.err == nil {
 		f.body.Discard(n)
 	}
 }

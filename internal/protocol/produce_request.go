@@ -89,7 +89,8 @@ func (p *produceParser) request(into *ProduceRequest) {
 	into.TimeoutMillis = p.int32()
 	into.Topics = into.Topics[:0]
 	for range p.arrayLen() {
-		if p.left--; p.bad || p.left < 0 {
+		p.left--
+		if p.bad || p.left < 0 {
 			p.fail()
 			return
 		}
@@ -114,7 +115,8 @@ func (p *produceParser) topic(into *ProduceTopic) {
 	}
 	into.Partitions = into.Partitions[:0]
 	for range p.arrayLen() {
-		if p.left--; p.bad || p.left < 0 {
+		p.left--
+		if p.bad || p.left < 0 {
 			p.fail()
 			return
 		}

@@ -128,7 +128,8 @@ func (w *walker) field(p int) int {
 		return p + 2
 	case '[':
 		for range w.admit(w.counted(nullable, w.bytesLen(w.flexible))) {
-			if w.structure(p + 1); w.bad {
+			w.structure(p + 1)
+			if w.bad {
 				break
 			}
 		}
@@ -178,7 +179,8 @@ func (w *walker) scalars(kind byte, n int) {
 		return
 	}
 	for range n {
-		if w.span(w.counted(false, w.stringLen(w.flexible))); w.bad {
+		w.span(w.counted(false, w.stringLen(w.flexible)))
+		if w.bad {
 			return
 		}
 	}
@@ -325,7 +327,8 @@ func closing(shape string, p int) int {
 		case '[', '{', '<', '(':
 			depth++
 		case ']', '}', '>', ')':
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return p
 			}
 		}

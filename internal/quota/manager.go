@@ -220,7 +220,8 @@ func (m *Manager) Mutate(c Client, partitions int, strict bool) (throttle time.D
 		if strict && a.debt(now) >= time.Millisecond {
 			return a.debt(now)
 		}
-		if a.charge(now, float64(partitions), maxThrottle); strict {
+		a.charge(now, float64(partitions), maxThrottle)
+		if strict {
 			return 0
 		}
 		return a.debt(now)
@@ -233,7 +234,8 @@ func (m *Manager) Mutate(c Client, partitions int, strict bool) (throttle time.D
 func (m *Manager) Connect(ip netip.Addr) time.Duration {
 	return m.with(Connection, m.Payer(nil, Client{User: addressName(ip)}), func(a *account, now time.Duration) time.Duration {
 		after := *a
-		if after.charge(now, 1, m.sample()); after.debt(now) <= 0 {
+		after.charge(now, 1, m.sample())
+		if after.debt(now) <= 0 {
 			*a = after
 		}
 		return after.debt(now)

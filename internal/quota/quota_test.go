@@ -148,7 +148,8 @@ func TestAccountsAreBounded(t *testing.T) {
 	if n.charge(Produce, Client{ID: "new"}, 1) != 0 || len(n.accounts) != 2 {
 		t.Errorf("%d accounts after the others became idle", len(n.accounts))
 	}
-	if n.charge(Produce, alice, 10); n.ChargeBytes(Produce, early, 1) != time.Second {
+	n.charge(Produce, alice, 10)
+	if n.ChargeBytes(Produce, early, 1) != time.Second {
 		t.Error("an old connection does not share the account of a new one")
 	}
 }

@@ -66,7 +66,8 @@ func (s *storageQuotas) follow(image *metadata.Image, delta *metadata.Delta) {
 	next := map[string]int64{}
 	maps.Copy(next, old)
 	maps.Copy(next, changed)
-	if maps.DeleteFunc(next, func(_ string, limit int64) bool { return limit == 0 }); len(next) == 0 {
+	maps.DeleteFunc(next, func(_ string, limit int64) bool { return limit == 0 })
+	if len(next) == 0 {
 		s.limits.Store(nil)
 		return
 	}

@@ -242,7 +242,8 @@ func (t *Transport) checkCluster(answers []handshakeResponse) error {
 		if w.Refusal == "" {
 			continue
 		}
-		if refusals++; refusals > len(answers)/2 {
+		refusals++
+		if refusals > len(answers)/2 {
 			return fmt.Errorf("the controllers at %s refuse this node: %s; check their addresses, or use an empty data folder; %s", strings.Join(t.o.Bootstrap, ","), w.Refusal, RecoveryHint)
 		}
 	}

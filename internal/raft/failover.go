@@ -120,7 +120,8 @@ func (l *loop) checkDisk() {
 	if !l.saving {
 		return
 	}
-	if l.savingTicks++; l.savingTicks > quickTicks && l.yieldsWhenSlow != nil && l.yieldsWhenSlow() && l.core.overtaken() {
+	l.savingTicks++
+	if l.savingTicks > quickTicks && l.yieldsWhenSlow != nil && l.yieldsWhenSlow() && l.core.overtaken() {
 		l.slowTicks++
 	}
 	if l.savingTicks%stalledTicks != 0 && l.slowTicks < maxSlowTicks {

@@ -161,7 +161,8 @@ func (l *loop) takeApplied(r result) error {
 // checkpoint makes the idle applier check whether a snapshot is due by time. It does
 // so only at some ticks, because waking a goroutine is most of an idle node's work.
 func (l *loop) checkpoint() {
-	if l.ticks++; l.ticks%electionTicks != 0 || l.applying || len(l.core.toApply) > 0 {
+	l.ticks++
+	if l.ticks%electionTicks != 0 || l.applying || len(l.core.toApply) > 0 {
 		return
 	}
 	if again := !l.snapshotting && !l.core.votersSaved(); again || l.changed { // again: the disk was full

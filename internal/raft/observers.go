@@ -31,7 +31,8 @@ func (c *core) observerFetched(key ReplicaKey, offset int64) {
 	}
 	o := c.observers[key]
 	if o == nil {
-		if c.expireObservers(); len(c.observers) >= maxObservers {
+		c.expireObservers()
+		if len(c.observers) >= maxObservers {
 			return
 		}
 		o = &observer{VoterStatus: VoterStatus{NodeID: key.NodeID, DirectoryID: key.DirectoryID, LastCaughtUp: -1}, behind: c.applied.offset}

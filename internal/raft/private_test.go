@@ -202,7 +202,8 @@ func TestBrokerFollowsKafka(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				k, mem := &fakeLeader{T: t}, vfs.NewMem()
-				if k.elect(); !m.static { // the broker was the first voter
+				k.elect()
+				if !m.static { // the broker was the first voter
 					k.add(newVotersBatch(0, votersWithIDs(1), false))
 					k.commit()
 					k.add(newVotersBatch(0, m.voters, false))
@@ -217,7 +218,8 @@ func TestBrokerFollowsKafka(t *testing.T) {
 						k.elect()
 						k.commit("f")
 					})
-					if want("a b c d e f"); (n.KRaftVersion() == 0) != m.static {
+					want("a b c d e f")
+					if (n.KRaftVersion() == 0) != m.static {
 						t.Errorf("kraft.version %d", n.KRaftVersion())
 					}
 				})
@@ -268,7 +270,8 @@ func TestBrokerStoresNoPrivateIndex(t *testing.T) {
 				}
 			}
 			k.change(func() { k.trim(snapshotMeta{index: 101, voters: voters}, "b") })
-			if want("b"); n.store.private.Load() {
+			want("b")
+			if n.store.private.Load() {
 				t.Error("a broker of Ottla's controllers numbers privately")
 			}
 			k.change(func() { k.ottla = false; k.elect(); k.commit("c") })
@@ -312,7 +315,8 @@ func TestQuorumIsRecoveredFromABrokerOfKafka(t *testing.T) {
 			k.must(survivor.Recover("data/backup", survivor.Image.Records()))
 			state := newOwner()
 			defer closeNode(t, startNode(t, testOptions(mem), state))
-			if <-state.leads; !slices.Equal(state.list(), []string{"a"}) {
+			<-state.leads
+			if !slices.Equal(state.list(), []string{"a"}) {
 				t.Errorf("topics %v", state.list())
 			}
 		})

@@ -87,7 +87,7 @@ func (s *Service) repairs(m *replica.Manager) {
 			if err := c.probe(offset); err != nil && !c.mayGiveUp(err) {
 				continue // copying is useless until a replica has the records
 			}
-			if err := c.run(p.Log().DirID()); err == nil {
+			if err := c.run(log.DirID()); err == nil {
 				s.o.Metrics.Repairs.Add(1)
 				c.logRepair(offset)
 			} else if s.ctx.Err() == nil {

@@ -215,7 +215,8 @@ func seekTo(end int64) func(*call, *instance) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		if in.awaitJoin(c.ctx); all == nil {
+		in.awaitJoin(c.ctx)
+		if all == nil {
 			all = in.assigned()
 		}
 		to, err := c.listOffsets(all, end, in.cursor.committed)

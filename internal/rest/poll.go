@@ -106,7 +106,8 @@ func (in *instance) deliver(p *page, wait time.Duration, deadline time.Time) (er
 func (in *instance) reportGaps(gaps []gap) error {
 	var text strings.Builder
 	for _, g := range gaps {
-		if text.WriteString(g.Message + "; "); in.reset != "none" {
+		text.WriteString(g.Message + "; ")
+		if in.reset != "none" {
 			in.cursor.skip(g)
 		}
 	}

@@ -86,13 +86,15 @@ func TestProduceV3(t *testing.T) {
 	_, body := u.open("POST", "~/topics/t/records", io.MultiReader(strings.NewReader(good), more))
 	answers := bufio.NewScanner(body)
 	for _, step := range [][2]string{{`"offset":4`, bad}, {":422", good}, {`"offset":5`, ""}} {
-		if answers.Scan(); !strings.Contains(answers.Text(), step[0]) {
+		answers.Scan()
+		if !strings.Contains(answers.Text(), step[0]) {
 			t.Fatalf("got %s, want %s", answers.Text(), step[0])
 		}
 		u.check(io.WriteString(sender, step[1]))
 	}
 	u.check(nil, u.node.Close())
-	if answers.Scan(); !strings.Contains(answers.Text(), "shutting down") {
+	answers.Scan()
+	if !strings.Contains(answers.Text(), "shutting down") {
 		t.Errorf("at the end: %s", answers.Text())
 	}
 }

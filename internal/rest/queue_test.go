@@ -61,7 +61,8 @@ func (u user) awaitMetadata() {
 		req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &marker}}}
 		for tick := time.Tick(5 * time.Millisecond); ; <-tick {
 			resp, err := req.RequestWith(u.Context(), cl.SeedBrokers()[0])
-			if u.check(nil, err); resp.Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
+			u.check(nil, err)
+			if resp.Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
 				break
 			}
 		}
@@ -168,7 +169,8 @@ func TestQueueWithSeveralLeaders(t *testing.T) {
 		}
 	}
 	for len(partitions) < 4 {
-		if note(u.receive("g/topics/t/receive").Records, 1); len(seen) > 200 {
+		note(u.receive("g/topics/t/receive").Records, 1)
+		if len(seen) > 200 {
 			t.Fatalf("only the partitions %v are served", partitions)
 		}
 	}
@@ -182,7 +184,8 @@ func TestQueueWithSeveralLeaders(t *testing.T) {
 			}
 		})
 	}
-	if workers.Wait(); len(seen) != 300 {
+	workers.Wait()
+	if len(seen) != 300 {
 		t.Errorf("%d records were returned, so the others are locked", len(seen))
 	}
 	workers.Go(func() { u.at(2).expect("POST /queues/g/topics/t/receive?timeout=50000", 200, `"value":"late"`) })

@@ -52,7 +52,8 @@ func (u user) format(name string) user {
 }
 
 func (u user) check(_ any, err error) {
-	if u.Helper(); err != nil {
+	u.Helper()
+	if err != nil {
 		u.Fatal(err)
 	}
 }

@@ -152,7 +152,8 @@ func (s *Service) rewind(all []leader) {
 			l.Partition.EndRewind(l.Epoch) // no group has a position there
 		}
 	}
-	if s.rewindGroups(ctx, leaders); s.ctx.Err() != nil {
+	s.rewindGroups(ctx, leaders)
+	if s.ctx.Err() != nil {
 		return // the next start repeats it
 	}
 	for _, l := range leaders {
@@ -186,7 +187,8 @@ func (s *Service) decideAll(all []leader) {
 			return
 		}
 		aborted := s.decide(s.ctx, leaders, s.host.Elapsed() < began+maxWait)
-		if s.noteTopics(&s.aborted, aborted, ""); !xsync.Sleep(s.ctx, pause) {
+		s.noteTopics(&s.aborted, aborted, "")
+		if !xsync.Sleep(s.ctx, pause) {
 			return
 		}
 	}

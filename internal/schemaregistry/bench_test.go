@@ -72,7 +72,8 @@ func BenchmarkLookup(b *testing.B) {
 			b.RunParallel(func(pb *testing.PB) {
 				for pb.Next() {
 					response := httptest.NewRecorder()
-					if r.ServeHTTP(response, httptest.NewRequest(c.method, c.path, strings.NewReader(c.body))); response.Code != http.StatusOK {
+					r.ServeHTTP(response, httptest.NewRequest(c.method, c.path, strings.NewReader(c.body)))
+					if response.Code != http.StatusOK {
 						b.Error(response.Body)
 					}
 				}

@@ -81,7 +81,8 @@ func (v validation) batch(records iter.Seq2[record.Record, error], keys, values 
 		if err != nil {
 			faults = append(faults, record.RecordError{Index: index, Message: fmt.Sprintf("The %s %.500v", at.name, err)})
 		}
-		if index++; len(faults) == record.MaxRecordErrors {
+		index++
+		if len(faults) == record.MaxRecordErrors {
 			break
 		}
 	}

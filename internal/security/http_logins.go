@@ -86,7 +86,8 @@ func (r *recentLogins) takeTurn(origin netip.Addr) (end func()) {
 		t.Unlock()
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if t.requests--; t.requests == 0 {
+		t.requests--
+		if t.requests == 0 {
 			delete(r.turns, origin)
 		}
 	}

@@ -75,7 +75,8 @@ func TestGuessesAreLimited(t *testing.T) {
 			}
 		})
 	}
-	if all.Wait(); checked.Load() != 10 {
+	all.Wait()
+	if checked.Load() != 10 {
 		t.Errorf("%d passwords were checked", checked.Load())
 	}
 	n.want("::1", "ann", "right", "limited")
@@ -121,7 +122,8 @@ func TestGuessesDelayNoKnownLogin(t *testing.T) {
 	guess.Go(func() { n.Login(t.Context(), netip.MustParseAddr("10.0.0.2"), "user", "guess") })
 	known()
 	n.logins.deriving.Unlock()
-	if guess.Wait(); len(n.logins.turns) != 0 {
+	guess.Wait()
+	if len(n.logins.turns) != 0 {
 		t.Errorf("%d turns are left", len(n.logins.turns))
 	}
 }

@@ -102,7 +102,8 @@ func (m module) expand(properties map[string]config.Secret) error {
 func parseJAAS(text string) (module, error) {
 	s := scanner{text}
 	m, err := s.module()
-	if s.skip(); err == nil && s.rest != "" {
+	s.skip()
+	if err == nil && s.rest != "" {
 		err = errors.New("there must be exactly one login module")
 	}
 	return m, err

@@ -98,7 +98,8 @@ func (k *keySet) load(ctx context.Context) error {
 	if k.skipped = strings.Join(skipped, "; "); k.skipped != before && k.skipped != "" {
 		k.source.env.Log.Warn("keys of sasl.oauthbearer.jwks.endpoint.url are skipped", "keys", k.skipped)
 	}
-	if k.keys.Store(&keys); len(keys) == 0 { // the old keys are withdrawn all the same
+	k.keys.Store(&keys)
+	if len(keys) == 0 { // the old keys are withdrawn all the same
 		return errors.New("the key set has no public key for signatures: ECDSA, Ed25519, or RSA of at least 2048 bits")
 	}
 	return nil

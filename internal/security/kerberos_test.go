@@ -96,7 +96,8 @@ func TestKerberosOfCommands(t *testing.T) {
 			values[name] = value
 		}
 		c, err := NewClient(SettingsOf(values), kerberosEnv(strings.Split(settings, "|")...))
-		if expectError(t, settings, err, want); err == nil && c.SASL.Name() != GSSAPI {
+		expectError(t, settings, err, want)
+		if err == nil && c.SASL.Name() != GSSAPI {
 			t.Errorf("%s: %s", settings, c.SASL.Name())
 		}
 	}

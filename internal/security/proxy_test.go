@@ -33,7 +33,8 @@ func TestProviderIsReachedDirectlyOnlyIfTheProxyRefuses(t *testing.T) {
 			got, _ = io.ReadAll(resp.Body)
 			resp.Body.Close()
 		}
-		if proxy.Close(); string(got) != c.want {
+		proxy.Close()
+		if string(got) != c.want {
 			t.Errorf("case %d: got %q, %v; want %q", i, got, err, c.want)
 		}
 	}

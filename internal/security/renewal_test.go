@@ -198,7 +198,8 @@ func TestOneFileBeforeTheOther(t *testing.T) {
 			r.files[late] = old
 			r.expect("no certificate belongs")
 			r.files[late] = next
-			if r.expect(); !r.served().Equal(pair.Certificate) {
+			r.expect()
+			if !r.served().Equal(pair.Certificate) {
 				t.Errorf("a late %s is not read", late)
 			}
 		}
@@ -262,7 +263,8 @@ func TestRenewalByAnAuthorityThatOnlyClientsKnow(t *testing.T) {
 	r.renewWithIssuer(r.authority(r.authority(nil, "company", 999*day), "issuer", 999*day))
 	r.expect("HTTP)", "Add missing issuers")
 	r.renewWithIssuer(next)
-	if r.node.Reload(nil); !issuedBy(r.served(), next.Certificate) {
+	r.node.Reload(nil)
+	if !issuedBy(r.served(), next.Certificate) {
 		t.Errorf("another issuer of the same root is refused: %v", r.node.Findings())
 	}
 }

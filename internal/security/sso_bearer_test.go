@@ -54,7 +54,8 @@ func (c tokenCase) prepare(t *testing.T) (_ *security.Node, _ *securitytest.Open
 	if c.access != nil {
 		access = sign(Claims{"aud": "kafka", "azp": "cli", "email": "ann@example.com", "email_verified": true}, c.access)
 	}
-	if idp.With(func(s *securitytest.OpenIDState) { s.Userinfo = c.userinfo }); !c.noUserinfo {
+	idp.With(func(s *securitytest.OpenIDState) { s.Userinfo = c.userinfo })
+	if !c.noUserinfo {
 		idp.Accept(access, "ann")
 	}
 	switch {

@@ -99,7 +99,8 @@ func (o *SSO) userinfoOf(ctx context.Context, p *Person) (claims Claims, _ error
 		a.text, a.err = o.askUserinfo(context.WithoutCancel(ctx), p.AccessToken) // others wait for it
 		close(a.done)
 	}
-	if <-a.done; a.err != nil {
+	<-a.done
+	if a.err != nil {
 		p.Unanswered = true
 		return nil, fmt.Errorf("the userinfo endpoint has failed: %.300q", strings.ReplaceAll(a.err.Error(), p.AccessToken, "[token]"))
 	}

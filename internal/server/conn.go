@@ -240,7 +240,8 @@ func (c *conn) serve() {
 	}
 	c.enter(handling)
 	if err := c.out.flush(); err == nil {
-		if c.replies.drain(); !c.resets(reason) {
+		c.replies.drain()
+		if !c.resets(reason) {
 			c.hangUp(reason)
 		}
 	}

@@ -366,7 +366,8 @@ func TestListenFails(t *testing.T) {
 		first := x.pipe
 		listen, calls := x.options.Listen, 0
 		x.options.Listen = func(network, addr string) (net.Listener, error) {
-			if calls++; calls == 2 {
+			calls++
+			if calls == 2 {
 				return nil, errors.New("address in use")
 			}
 			return listen(network, addr)

@@ -75,7 +75,8 @@ func TestLeakedConnectionsMakeRoomForClients(t *testing.T) {
 			late.expect(1, "gets in")
 			working.echo(2, "stays")
 			working.expect(2, "stays")
-			if synctest.Wait(); x.server.Connections() != len(leaked)+2 {
+			synctest.Wait()
+			if x.server.Connections() != len(leaked)+2 {
 				t.Errorf("%d connections, want one closed", x.server.Connections())
 			}
 		})

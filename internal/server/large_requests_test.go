@@ -39,7 +39,8 @@ func TestLargeRequestSlots(t *testing.T) {
 				other.expect(3, "")
 				other.produce(4, large)
 				other.expect(4, large)
-				if synctest.Wait(); len(entered) > 0 {
+				synctest.Wait()
+				if len(entered) > 0 {
 					t.Error("two requests are in one slot")
 				}
 				close(proceed)

@@ -151,7 +151,8 @@ func (l *limits) count(p *permit) {
 func (l *limits) give(p *permit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.byIP[p.address]--; l.byIP[p.address] == 0 {
+	l.byIP[p.address]--
+	if l.byIP[p.address] == 0 {
 		delete(l.byIP, p.address)
 		delete(l.refused, p.address)
 	}

@@ -122,7 +122,8 @@ func TestLoginSteps(t *testing.T) {
 					t.Errorf("%s: %s is answered with %s", script, step, got)
 				}
 			}
-			if synctest.Wait(); logged != "" {
+			synctest.Wait()
+			if logged != "" {
 				x.expectOne(logged)
 			}
 		})
@@ -169,7 +170,8 @@ func TestHalfOpenHandshakes(t *testing.T) {
 		for range 200 {
 			x.connect().write([]byte("\x16\x03\x01\x02\x00\x01"))
 		}
-		if synctest.Wait(); x.server.Connections() != 20 {
+		synctest.Wait()
+		if x.server.Connections() != 20 {
 			t.Errorf("%d connections", x.server.Connections())
 		}
 		settings, err := security.NewClient(security.SettingsOf(map[string]string{"security.protocol": "SSL", "ssl.truststore.certificates": ca.TrustStore()}), security.Env{Now: time.Now})
@@ -255,7 +257,8 @@ func TestTLSConnectionsHaveAShareOfMemory(t *testing.T) {
 			t.Error(log)
 		}
 		open[0].nc.Close()
-		if synctest.Wait(); !connect() {
+		synctest.Wait()
+		if !connect() {
 			t.Error("a closed connection keeps its memory")
 		}
 		if x.server.listeners[0].protected = true; !connect() {

@@ -115,7 +115,8 @@ func (c *conn) takeWaiter(n int) bool {
 // take waits for memory.
 func (o *output) take(n int64) error {
 	if !o.share.tryTake(n) {
-		if o.releaseLargeRequestSlot(); !o.share.take(n, o.conn.dead) {
+		o.releaseLargeRequestSlot()
+		if !o.share.take(n, o.conn.dead) {
 			return o.conn.reason
 		}
 	}

@@ -75,7 +75,8 @@ func (o *output) append(p *parked) error {
 
 // sent follows a write of the replies, and returns its error.
 func (o *output) sent(err error) error {
-	if o.drop(); o.answers {
+	o.drop()
+	if o.answers {
 		o.conn.fresh.end()
 	}
 	return err

@@ -76,7 +76,8 @@ func (m *Manager) Acknowledge(ctx context.Context, r *Request) error {
 	if err != nil {
 		return err
 	}
-	if s.acknowledge(r); s.detached {
+	s.acknowledge(r)
+	if s.detached {
 		s.close()
 	}
 	s.mu.Unlock()

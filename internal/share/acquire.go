@@ -56,7 +56,8 @@ func (s source) readLog(f *Fetch, maxBytes int, use func(from int64, read *repli
 			}
 			return
 		}
-		if s.followLog(); s.err() != nil {
+		s.followLog()
+		if s.err() != nil {
 			return
 		}
 		from, _ := s.window.Next()

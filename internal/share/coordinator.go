@@ -146,7 +146,8 @@ func (c *Coordinator) summaries(ctx context.Context, n int, wanted func(group st
 				if s.StartOffset == state.Unset || !wanted(key.Group) {
 					continue
 				}
-				if count++; len(all) < n {
+				count++
+				if len(all) < n {
 					all = append(all, state.Op{Key: key, State: s.State})
 				}
 			}

@@ -127,7 +127,8 @@ func (f *Fetch) begin(ctx context.Context, m *Manager, forget []state.TopicParti
 	for i := range s.entries {
 		f.addSource((s.turn + i) % len(s.entries))
 	}
-	if s.setFetch(nil); len(f.sources) > 0 {
+	s.setFetch(nil)
+	if len(f.sources) > 0 {
 		s.setFetch(f)
 	}
 	return nil

@@ -129,7 +129,8 @@ func (p *partition) changeQuietly(f func()) bool {
 	if p.err() != nil {
 		return false
 	}
-	if f(); p.err() == nil {
+	f()
+	if p.err() == nil {
 		p.proceed()
 	}
 	return true
@@ -250,7 +251,8 @@ func (p *partition) wake() {
 		return
 	}
 	for _, f := range p.waiting {
-		if f.signal(); f.limits.MinBytes <= 1 {
+		f.signal()
+		if f.limits.MinBytes <= 1 {
 			return
 		}
 	}
@@ -284,7 +286,8 @@ func (p *partition) attach() (read uint64, ok bool) {
 // detach undoes attach. It releases the records of the session, unless that is detached.
 func (p *partition) detach(s *session) {
 	p.change(func() {
-		if p.sessions--; p.window != nil && !s.detached {
+		p.sessions--
+		if p.window != nil && !s.detached {
 			p.reconfigure()
 			p.window.ReleaseAll(s.member.ID)
 		}

@@ -90,7 +90,8 @@ func (w *world) noteRecords(log *committedLog, b record.Batch) {
 func (w *world) checkCompacted(invariant string, log *committedLog, from, upTo int64, copied batches) {
 	has := map[int64]bool{}
 	for b, err := range copied {
-		if w.check("O2", err == nil, "%v: %v", log, err); err != nil {
+		w.check("O2", err == nil, "%v: %v", log, err)
+		if err != nil {
 			return
 		}
 		w.noteRecords(log, b)

@@ -60,7 +60,8 @@ func (w *world) logOf(topic, id string, partition int32) *committedLog {
 
 // checkDiverged takes the line with which a node reports that a partition differs from the source's.
 func (m *mirror) checkDiverged(line string) {
-	if m.reach("mirror-diverged"); !strings.Contains(line, "topic="+workload.UncleanTopic) && !m.unpromised {
+	m.reach("mirror-diverged")
+	if !strings.Contains(line, "topic="+workload.UncleanTopic) && !m.unpromised {
 		m.fail("mirror-diverged", "%s", line)
 	}
 }

@@ -101,7 +101,8 @@ func (w *world) checkPoints() {
 			continue
 		}
 		for p, err := range point.Replay(ctx, b.rootStore(), series) {
-			if w.check("O2", err == nil, "the points up to %v: %v", last, err); err == nil && b.ends[p.Name] == nil {
+			w.check("O2", err == nil, "the points up to %v: %v", last, err)
+			if err == nil && b.ends[p.Name] == nil {
 				w.checkPoint(p, p.Name == last)
 			}
 		}

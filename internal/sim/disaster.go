@@ -35,7 +35,8 @@ func (w *world) survive(copied *objstore.Mem) {
 	}
 	name := names[min(w.rand.IntN(2*len(names)), len(names)-1)]
 	p, err := point.Read(ctx, source, names, name)
-	if w.check("O2", err == nil, "point %v: %v", name, err); err != nil || len(p.Change.Stale) > 0 {
+	w.check("O2", err == nil, "point %v: %v", name, err)
+	if err != nil || len(p.Change.Stale) > 0 {
 		return
 	}
 	w.logf("DISASTER: point %v is restored onto %v", name, w.plan.Bucket.Disaster.Roles)

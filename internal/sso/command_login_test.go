@@ -23,7 +23,8 @@ func TestLoopbackLoginAndItsRefreshes(t *testing.T) {
 	browse := func(address string, want int) {
 		resp, err := s.server.Client().Get(address)
 		s.check(err)
-		if resp.Body.Close(); resp.StatusCode != want {
+		resp.Body.Close()
+		if resp.StatusCode != want {
 			t.Errorf("%s: %s", address, resp.Status)
 		}
 	}

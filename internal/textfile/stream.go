@@ -71,7 +71,8 @@ func (l *Lines) Next() ([]byte, error) {
 	if errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	if l.Number++; err != nil {
+	l.Number++
+	if err != nil {
 		return nil, atLine(l.Number, err)
 	}
 	return bytes.TrimSuffix(bytes.TrimPrefix(line, []byte(byteOrderMark)), []byte("\r")), nil

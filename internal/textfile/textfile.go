@@ -44,7 +44,8 @@ func DecodeUnicode(content []byte) ([]byte, error) {
 	text, err := Decode(content)
 	number := 0
 	for line := range bytes.Lines(text) {
-		if number++; !utf8.Valid(line) {
+		number++
+		if !utf8.Valid(line) {
 			return nil, atLine(number, ErrNotUTF8)
 		}
 	}

@@ -75,7 +75,8 @@ func (s *streams) continues(at position) int {
 func (s *streams) advance(from position, to int64, now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if delete(s.ends, from); len(s.ends) < maxStreams {
+	delete(s.ends, from)
+	if len(s.ends) < maxStreams {
 		s.ends[position{from.Key, to}] = now
 	}
 }

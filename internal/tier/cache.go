@@ -117,7 +117,8 @@ func (c *cache[T]) get(key partKey, missing func() *download[T]) (*entry[T], err
 func (c *cache[T]) release(e *entry[T]) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e.pins--; e.pins == 0 {
+	e.pins--
+	if e.pins == 0 {
 		c.move(e, &c.idle)
 		c.startQueued()
 	}
@@ -180,7 +181,8 @@ func (c *cache[T]) start(d *download[T]) {
 				d.wake()
 			}
 		})
-		if c.finish(d, err); err != nil {
+		c.finish(d, err)
+		if err != nil {
 			d.wake()
 		}
 	})

@@ -73,7 +73,8 @@ func (s *Service) leadCatalog(ctx context.Context, shard coordinator.Shard[*mach
 	defer s.report(subject, nil)
 	for pause := time.Duration(0); xsync.Sleep(ctx, pause); pause = s.interval() / 8 {
 		err := c.open(ctx)
-		if s.report(subject, err); err == nil {
+		s.report(subject, err)
+		if err == nil {
 			opened()
 		}
 	}

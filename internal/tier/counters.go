@@ -82,7 +82,8 @@ func (r *requests) load() Requests { return Requests{r.total.Load(), r.errors.Lo
 
 func (r *requests) count(bytes int64, err error) {
 	for ; r != nil; r = r.sum {
-		if r.total.Add(1); err != nil {
+		r.total.Add(1)
+		if err != nil {
 			r.errors.Add(1)
 		} else {
 			r.bytes.Add(bytes)

@@ -105,7 +105,8 @@ func TestDeletedTopicIsRetiredAlsoAfterALoad(t *testing.T) {
 	head := r.claimed()
 	r.apply(r.m.TopicsChanged(coordinator.Moment{}, []metadata.TopicDelta{{Old: r.img.TopicByName("t")}}).Records...)
 	loaded := newCatalogRig(t)
-	if loaded.apply(r.log...); !reflect.DeepEqual(loaded.m, r.m) {
+	loaded.apply(r.log...)
+	if !reflect.DeepEqual(loaded.m, r.m) {
 		t.Errorf("loaded %+v, want %+v", loaded.m, r.m)
 	}
 	if h := loaded.ask(opHead, 0, nil); !h.Retired || loaded.ask(opCommit, 0, successor(head)) != nil {

@@ -96,7 +96,8 @@ func (c *Catalog) own(ctx context.Context) {
 		if errors.Is(err, errShared) {
 			err = nil // Problems has it
 		}
-		if c.service.report(subject, err); !xsync.Sleep(ctx, pause) {
+		c.service.report(subject, err)
+		if !xsync.Sleep(ctx, pause) {
 			return
 		}
 	}

@@ -76,7 +76,8 @@ func (p *problems) set(subject, text string, now, until time.Duration) (isNew bo
 	defer p.mu.Unlock()
 	maps.DeleteFunc(p.all, func(_ string, x problem) bool { return x.until < now })
 	_, known := p.all[subject]
-	if delete(p.all, subject); text != "" && len(p.all) < maxProblems {
+	delete(p.all, subject)
+	if text != "" && len(p.all) < maxProblems {
 		p.all[subject] = problem{text, until}
 	}
 	return text != "" && !known

@@ -91,7 +91,8 @@ func (x *ids) all(yield func(id []byte, t *transaction) bool) {
 	}
 	t := &transaction{state: &state{}}
 	for id, packed := range x.idle.all {
-		if t.unpack(packed); !yield(id, t) {
+		t.unpack(packed)
+		if !yield(id, t) {
 			return
 		}
 	}
@@ -105,7 +106,8 @@ func (x *ids) sample(yield func(id string, bytes int) bool) {
 	n := min(len(x.busy), maxSample)
 	left := n
 	for id, t := range x.busy { // in random order
-		if left--; left < 0 {
+		left--
+		if left < 0 {
 			break
 		}
 		if !yield(id, busyBytes(id, t)*len(x.busy)/n) {

@@ -189,7 +189,8 @@ func TestPackKeepsEachField(t *testing.T) {
 		}
 		want.neverAborted = random.IntN(2) == 0
 		want.Version = 0 // each record gets its own
-		if got.unpack(want.pack(nil)); !reflect.DeepEqual(got, want) {
+		got.unpack(want.pack(nil))
+		if !reflect.DeepEqual(got, want) {
 			t.Fatalf("%+v %+v became %+v %+v", want.state, want.retries, got.state, got.retries)
 		}
 	}

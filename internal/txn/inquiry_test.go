@@ -28,7 +28,8 @@ func olderClientAfter(t *testing.T, steps ...string) olderClient {
 	c.act = func(markers) {}
 	c.seed("x", openInA.Producer)
 	for _, step := range steps {
-		switch c.at.Wall++; step {
+		c.at.Wall++
+		switch step {
 		case "commit", "abort":
 			c.end(step == "commit")
 		case "markers":
@@ -165,7 +166,8 @@ func TestCoordinatorThatIsBehindCompletesACommitOfVersion2(t *testing.T) {
 	if actions := m.Loaded(c.at).Actions; len(actions) != 1 || !actions[0].(markers).commits() {
 		t.Fatalf("the actions are %+v", actions)
 	}
-	if c.pass(time.Second); !m.fencing || c.inquire().verdicts[0] != lostCommit {
+	c.pass(time.Second)
+	if !m.fencing || c.inquire().verdicts[0] != lostCommit {
 		t.Fatal("the fencing did not wait for the commit")
 	}
 	c.carryOut(m.marked(c.at, "x"))

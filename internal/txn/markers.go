@@ -46,7 +46,8 @@ func (c *Coordinator) finish(ctx context.Context, shard coordinator.Shard[*Machi
 		c.options.Log.Warn("a transaction is aborted, because an unclean election may have lost some of its records", "transactional_id", w.id)
 	}
 	d := delivery{c, w, shard.Epoch}
-	if d.run(ctx, w.Topics, 0); ctx.Err() == nil {
+	d.run(ctx, w.Topics, 0)
+	if ctx.Err() == nil {
 		shard.Report(ctx, func(m *Machine, at coordinator.Moment, _ coordinator.Ticket) coordinator.Output {
 			return m.marked(at, w.id)
 		})

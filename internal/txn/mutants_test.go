@@ -33,7 +33,8 @@ func TestMutants(t *testing.T) {
 				trial := &trial{TB: t}
 				var run sync.WaitGroup
 				run.Go(func() { simulate(trial, seed, map[string]int{}) })
-				if run.Wait(); trial.violation != "" {
+				run.Wait()
+				if trial.violation != "" {
 					t.Logf("seed %d: %s", seed, trial.violation)
 					return
 				}

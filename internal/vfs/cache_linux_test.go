@@ -24,7 +24,8 @@ func TestLoadReadsNoMoreThanAsked(t *testing.T) {
 		t.Errorf("%d written bytes are cached", got)
 	}
 	var stat unix.Statfs_t
-	if Uncache(f, 0, size); unix.Statfs(f.Name(), &stat) != nil || !wellKnown(uint32(stat.Type)) {
+	Uncache(f, 0, size)
+	if unix.Statfs(f.Name(), &stat) != nil || !wellKnown(uint32(stat.Type)) {
 		t.Skip("this file system may keep its pages")
 	}
 	Load(f, from, n, 0)

@@ -345,7 +345,8 @@ func TestCrashCloneProperties(t *testing.T) {
 		if got := state(t, clone(m, seed, 1)); got != before {
 			t.Fatalf("seed %d: everything kept:\n%swant\n%s", seed, got, before)
 		}
-		if clone(m, seed, 0.5); state(t, m) != before {
+		clone(m, seed, 0.5)
+		if state(t, m) != before {
 			t.Fatalf("seed %d: a clone changed the original", seed)
 		}
 		for _, p := range []float64{0, 0.5} {

@@ -115,7 +115,8 @@ func startLoad(t *testing.T, nodes []*node) (load *workload.Workload, bootstrap 
 	}
 	load = workload.Start(o)
 	t.Cleanup(func() {
-		if load.Stop(); t.Failed() {
+		load.Stop()
+		if t.Failed() {
 			t.Logf("the last errors of the clients:\n%s", log.Tail(60))
 		}
 	})
@@ -141,7 +142,8 @@ func startOtherClients(t *testing.T, bootstrap string, h *history.History) (stop
 				}
 				<-tick
 			}
-			if t.Logf("%s wrote and read %d times", factory.Name, rounds); rounds == 0 {
+			t.Logf("%s wrote and read %d times", factory.Name, rounds)
+			if rounds == 0 {
 				t.Fail()
 			}
 		})

@@ -66,7 +66,8 @@ func refuseForeignNodes(t *testing.T, nodes []*node) {
 		stranger, err := target.Spawn(argv...)
 		must(t, err)
 		limit := time.AfterFunc(patience, stranger.Kill)
-		if <-stranger.Done(); !limit.Stop() || !strings.Contains(stranger.Log(), c.own) {
+		<-stranger.Done()
+		if !limit.Stop() || !strings.Contains(stranger.Log(), c.own) {
 			t.Errorf("a node with %s did not end with %q:\n%s", c.settings, c.own, stranger.Log())
 		}
 		logged(c.cluster)

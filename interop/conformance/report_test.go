@@ -81,7 +81,8 @@ func TestOnlyANewFailureIsRetriedAndOnlyOnce(t *testing.T) {
 	if !s.needsRetry(good, f) || s.needsRetry(bad, f) {
 		t.Errorf("the failure is retried: %t, the pass: %t", s.needsRetry(good, f), s.needsRetry(bad, f))
 	}
-	if s.add(attempt(good, "new", failed)); s.needsRetry(good, f) {
+	s.add(attempt(good, "new", failed))
+	if s.needsRetry(good, f) {
 		t.Error("a third attempt")
 	}
 }

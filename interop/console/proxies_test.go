@@ -123,7 +123,8 @@ func (s site) downloads() {
 	}
 	file, err := io.ReadAll(resp.Body)
 	got := strings.Count(string(file), "\n")
-	if s.Logf("%d records, then %v", got, err); err == nil && got != records {
+	s.Logf("%d records, then %v", got, err)
+	if err == nil && got != records {
 		s.Error("a download that was cut looks whole")
 	}
 }

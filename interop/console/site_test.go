@@ -96,7 +96,8 @@ func (s site) startProxy(name string, changes ...string) {
 	process, err := target.Spawn(append([]string{target.Installed(s, "proxies", "usr", "sbin", program)}, args...)...)
 	s.check(err)
 	s.Cleanup(func() {
-		if process.Kill(); s.Failed() {
+		process.Kill()
+		if s.Failed() {
 			s.Log(process.Log())
 		}
 	})

@@ -42,7 +42,8 @@ func TestKafkaRefusesRecordsOfTheBuffer(t *testing.T) {
 		if err := b.Up(); err != nil {
 			t.Fatal(err)
 		}
-		if report(t, b.Addr, "journal", acked); b.Stop() != nil {
+		report(t, b.Addr, "journal", acked)
+		if b.Stop() != nil {
 			t.Fatal("the stop has failed")
 		}
 	}

@@ -75,7 +75,8 @@ func TestPowerLossOfJournal(t *testing.T) {
 		if err := w.broker.Up(); err != nil {
 			t.Fatal(err)
 		}
-		if report(t, w.broker.Addr, "journal", w.acked); strings.Contains(string(problems), "start and stop Ottla") {
+		report(t, w.broker.Addr, "journal", w.acked)
+		if strings.Contains(string(problems), "start and stop Ottla") {
 			return
 		}
 	}

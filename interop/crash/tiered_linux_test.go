@@ -97,7 +97,8 @@ func TestTopicOfTenDisks(t *testing.T) {
 		for tick := time.Tick(50 * time.Millisecond); ; <-tick {
 			var disk syscall.Statfs_t
 			check(syscall.Statfs(node.Dir, &disk))
-			if check(ctx.Err()); disk.Bavail < disk.Blocks/10 {
+			check(ctx.Err())
+			if disk.Bavail < disk.Blocks/10 {
 				break
 			}
 		}

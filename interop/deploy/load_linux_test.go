@@ -41,7 +41,8 @@ func (r *release) wantValues(want []string) {
 	r.await("admin consume orders -e >consumed") // DNS may still have the addresses of earlier pods
 	got := strings.Fields(read(r.dir + "/consumed"))
 	slices.Sort(got)
-	if slices.Sort(want); len(want) == 0 || !slices.Equal(got, want) {
+	slices.Sort(want)
+	if len(want) == 0 || !slices.Equal(got, want) {
 		r.Errorf("%d records were acknowledged, and %d others are there", len(want), len(got))
 	}
 	r.Logf("%d records", len(got))

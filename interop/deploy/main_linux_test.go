@@ -151,7 +151,8 @@ func contains(t *testing.T, text string, parts ...string) {
 func spawn(t *testing.T, argv ...string) *target.Broker {
 	p := must(target.Spawn(argv...))
 	t.Cleanup(func() {
-		if p.Kill(); t.Failed() {
+		p.Kill()
+		if t.Failed() {
 			log := p.Log()
 			t.Logf("%.100s:\n%s", strings.Join(argv, " "), log[max(0, len(log)-2500):])
 		}
@@ -172,7 +173,8 @@ func eventually(t *testing.T, attempt func() error) {
 func awaitLog(t *testing.T, p *target.Broker, text string) {
 	t.Helper()
 	eventually(t, func() error {
-		if alive(t, p); !strings.Contains(p.Log(), text) {
+		alive(t, p)
+		if !strings.Contains(p.Log(), text) {
 			return fmt.Errorf("no %q in the log", text)
 		}
 		return nil

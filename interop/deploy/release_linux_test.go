@@ -159,7 +159,8 @@ func (r *release) withoutRestart(change func()) {
 		return text + r.get("statefulset ottla").text("spec.template")
 	}
 	before := state()
-	if change(); state() != before {
+	change()
+	if state() != before {
 		r.Error("the pods have changed")
 	}
 }

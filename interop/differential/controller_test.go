@@ -20,7 +20,8 @@ func TestLimitsOfMetadataFetches(t *testing.T) {
 	}
 	want, got := metadataFetches(t, target.Kafka), metadataFetches(t, target.Ottla)
 	for i := range want {
-		if t.Log(want[i]); got[i] != want[i] {
+		t.Log(want[i])
+		if got[i] != want[i] {
 			t.Errorf("got %s", got[i])
 		}
 	}

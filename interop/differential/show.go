@@ -149,7 +149,8 @@ func (p *printer) list(at, name string, v reflect.Value) {
 	used := make(map[string]int)
 	for _, e := range elems {
 		key := e.key
-		if used[key]++; used[key] > 1 {
+		used[key]++
+		if used[key] > 1 {
 			key = fmt.Sprintf("%s#%d", key, used[key])
 		}
 		p.structure(at+"["+key+"]", e.fields, e.value)

@@ -97,7 +97,8 @@ func (s *shop) start(argv ...string) *process {
 	}()
 	s.t.Cleanup(func() {
 		kill()
-		if <-p.done; s.t.Failed() {
+		<-p.done
+		if s.t.Failed() {
 			s.t.Logf("%s, %s:\n%s\n%s", argv[len(argv)-1], p.cmd.ProcessState, p.out.Tail(20), p.log.Tail(40))
 		}
 	})

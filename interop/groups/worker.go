@@ -100,7 +100,8 @@ func (w *Worker) Stop() error {
 	if err := w.in.Close(); err != nil {
 		return err
 	}
-	if w.wait(); w.err != nil {
+	w.wait()
+	if w.err != nil {
 		return fmt.Errorf("%s: %w\n%s", w.Name, w.err, lastLines(w.stderr.String(), 25))
 	}
 	return nil

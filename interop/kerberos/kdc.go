@@ -94,7 +94,8 @@ func StartKDC(t *testing.T, realms ...string) *KDC {
 		k.Run("kdb5_util", "-r", realm, "-P", "master", "create", "-s")
 	}
 	t.Cleanup(func() {
-		if k.Stop(); t.Failed() {
+		k.Stop()
+		if t.Failed() {
 			log := k.process.Log()
 			t.Logf("the KDC's log:\n%s", log[max(0, len(log)-2000):])
 		}

@@ -56,7 +56,8 @@ func (n *node) Run(argv ...string) string { n.Helper(); return n.KDC.Run(argv...
 func (n *node) spawn(argv ...string) *target.Broker {
 	process := kerberostest.Must(target.Spawn(argv...))
 	n.Cleanup(func() {
-		if process.Kill(); n.Failed() {
+		process.Kill()
+		if n.Failed() {
 			log := process.Log()
 			n.Logf("output of %s:\n%s", argv[0], log[max(0, len(log)-3000):])
 		}

@@ -192,7 +192,8 @@ func TestAdoptDedicatedControllers(t *testing.T) {
 		for _, n := range a.Controllers[1:] { // these keep Ottla's snapshot
 			n.Set("metadata.log.max.record.bytes.between.snapshots=")
 		}
-		if a.swap(Kafka); voters > 1 {
+		a.swap(Kafka)
+		if voters > 1 {
 			a.killWithBrokerAhead(a.Brokers[0])
 		} else {
 			a.Kill(a.Controllers...)

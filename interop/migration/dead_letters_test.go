@@ -42,7 +42,8 @@ func TestDeadLettersBesideKafka(t *testing.T) {
 			letters = append(letters, string(r.Value))
 		}
 	}
-	if slices.Sort(letters); !slices.Equal(slices.Compact(letters), want) {
+	slices.Sort(letters)
+	if !slices.Equal(slices.Compact(letters), want) {
 		t.Errorf("the letters are %q, want %q", letters, want)
 	}
 }

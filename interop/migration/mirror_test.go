@@ -20,7 +20,8 @@ func (c *Cluster) runJava(v Version, args ...string) *target.Broker {
 	process, err := target.Spawn(slices.Concat([]string{"java"}, target.SmallJVM, flags, args)...)
 	c.check(err)
 	c.t.Cleanup(func() {
-		if process.Kill(); c.t.Failed() {
+		process.Kill()
+		if c.t.Failed() {
 			c.t.Logf("%v:\n%.4000s", args, process.Log())
 		}
 	})

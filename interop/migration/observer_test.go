@@ -115,7 +115,8 @@ func TestEmptyBrokersJoinKafka(t *testing.T) {
 			m.trimMetadata()
 			m.Start(Ottla, m.ottla, m.AddBroker())
 			for _, n := range m.Brokers {
-				if m.wantTopic(n, "last"); !strings.Contains(n.Log(), "a snapshot of the metadata was copied") {
+				m.wantTopic(n, "last")
+				if !strings.Contains(n.Log(), "a snapshot of the metadata was copied") {
 					t.Errorf("%v has copied no snapshot", n)
 				}
 			}
@@ -147,7 +148,8 @@ func (m *mixed) checkBrokerConfigs() {
 		resp, err := admin.AlterBrokerConfigs(m.ctx, []kadm.AlterConfig{{Name: "log.retention.ms", Value: &value}})
 		m.check(err)
 		replaced, err := admin.AlterBrokerConfigsState(m.ctx, []kadm.AlterConfig{{Name: "log.retention.ms", Value: &value}}, m.ottla.ID)
-		if m.check(err); (resp[0].Err == nil) != valid || (replaced[0].Err == nil) != valid {
+		m.check(err)
+		if (resp[0].Err == nil) != valid || (replaced[0].Err == nil) != valid {
 			m.t.Errorf("log.retention.ms=%s: %v, %v", value, resp[0].Err, replaced[0].Err)
 		}
 	}
@@ -384,7 +386,8 @@ func (m *mixed) checkHangingTransaction() {
 		return nil
 	})
 	stable, err := m.Admin().ListCommittedOffsets(m.ctx, "hanging")
-	if m.check(err); stable["hanging"][0].Offset != 0 || strings.Count(m.ottla.Log(), report) != 1 || !strings.Contains(m.ottla.Log(), "producer_id=424242") {
+	m.check(err)
+	if stable["hanging"][0].Offset != 0 || strings.Count(m.ottla.Log(), report) != 1 || !strings.Contains(m.ottla.Log(), "producer_id=424242") {
 		m.t.Errorf("only the hanging transaction must be reported, and stay open: %+v", stable)
 	}
 	m.check(slow.EndTransaction(m.ctx, kgo.TryCommit))

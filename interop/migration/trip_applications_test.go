@@ -113,7 +113,8 @@ func (a *application) transact() error {
 	txn := new(history.Txn)
 	values, err := a.send(txn)
 	<-time.After(2 * tripPace)
-	if a.transactions++; !a.note(err) || a.transactions%4 == 0 {
+	a.transactions++
+	if !a.note(err) || a.transactions%4 == 0 {
 		a.history.SetState(txn, history.Aborted)
 	} else {
 		a.history.SetState(txn, history.Committing)

@@ -262,7 +262,8 @@ func (tr *trip) startClients() {
 		for _, anomaly := range tr.load.History.Anomalies() {
 			t.Error(anomaly)
 		}
-		if tr.write(filepath.Join(t.ArtifactDir(), "clients.log"), errs.Tail(1<<30)); t.Failed() {
+		tr.write(filepath.Join(t.ArtifactDir(), "clients.log"), errs.Tail(1<<30))
+		if t.Failed() {
 			t.Logf("errors of clients:\n%s", errs.Tail(30))
 		}
 	})

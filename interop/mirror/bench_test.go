@@ -58,7 +58,8 @@ func (c *cluster) fill(records int) {
 			}
 		})
 	}
-	if c.check(client.Flush(c.t.Context())); failed.Load() > 0 {
+	c.check(client.Flush(c.t.Context()))
+	if failed.Load() > 0 {
 		c.t.Fatalf("%d records are not written", failed.Load())
 	}
 }
@@ -184,7 +185,8 @@ func benchCuts(t *testing.T, turn time.Duration) {
 	var oldest float64
 	for i := range 12 {
 		cuts := (i + 1) / 2 % 2
-		if to.run("ottla mirror create old --replace --from " + from.bootstrap() + strings.Repeat(" --consistent", cuts)); cuts == 1 {
+		to.run("ottla mirror create old --replace --from " + from.bootstrap() + strings.Repeat(" --consistent", cuts))
+		if cuts == 1 {
 			to.awaitCut()
 		}
 		before := commits.Load()

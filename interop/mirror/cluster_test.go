@@ -85,7 +85,8 @@ func freeAddr() string { return fmt.Sprint("127.0.0.1:", must(target.FreePort())
 func spawn(t *testing.T, argv ...string) *target.Broker {
 	process := must(target.Spawn(argv...))
 	t.Cleanup(func() {
-		if process.Kill(); t.Failed() {
+		process.Kill()
+		if t.Failed() {
 			log := process.Log()
 			t.Logf("%v:\n%s", argv[len(argv)-2:], log[max(0, len(log)-3000):])
 		}

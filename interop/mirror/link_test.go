@@ -116,7 +116,8 @@ func (p *proxy) forward(to, from net.Conn) {
 		for buffer := make([]byte, 256<<10); ; {
 			n, err := from.Read(buffer)
 			p.passed.Add(int64(n))
-			if chunks <- (chunk{append([]byte(nil), buffer[:n]...), time.After(p.delay)}); err != nil {
+			chunks <- (chunk{append([]byte(nil), buffer[:n]...), time.After(p.delay)})
+			if err != nil {
 				return
 			}
 		}

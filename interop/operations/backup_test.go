@@ -210,7 +210,8 @@ func (c *cluster) restore() {
 		Plan   string
 		Copied int64 `json:"bucket_bytes"`
 	}
-	if c.check(json.Unmarshal([]byte(c.nodes[0].run(command+" --format json")), &first)); first.Copied == 0 {
+	c.check(json.Unmarshal([]byte(c.nodes[0].run(command+" --format json")), &first))
+	if first.Copied == 0 {
 		c.Fatal("no record stays in the bucket")
 	}
 	for _, n := range c.nodes[1:] {

@@ -93,7 +93,8 @@ func (c *cluster) startNumbering(client *kgo.Client) (stop func() int) {
 			}
 			ctx, cancel := context.WithTimeout(c.Context(), limit)
 			err := client.ProduceSync(ctx, records...).FirstErr()
-			if cancel(); err != nil {
+			cancel()
+			if err != nil {
 				c.Error(err)
 				return
 			}

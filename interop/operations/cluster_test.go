@@ -54,7 +54,8 @@ func (c *cluster) add() *node {
 	n := &node{cluster: c, id: len(c.nodes) + 1, dir: c.TempDir(), installed: c.program, addr: free(), controller: free(), http: free()}
 	c.nodes = append(c.nodes, n)
 	c.Cleanup(func() {
-		if n.process.Kill(); c.Failed() {
+		n.process.Kill()
+		if c.Failed() {
 			log := n.process.Log()
 			c.Logf("log of node %d:\n%s", n.id, log[max(0, len(log)-5000):])
 		}
@@ -142,7 +143,8 @@ func (n *node) shell(line string) string {
 	cmd.Dir, cmd.Stderr, cmd.WaitDelay = n.dir, &stderr, time.Second
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + n.dir, "OTTLA_BOOTSTRAP_SERVERS=" + strings.Join(n.addrs(), ",")}
 	out, err := cmd.Output()
-	if n.Logf("node %d: %s\n%.1000s%.1000s", n.id, line, out, &stderr); err != nil {
+	n.Logf("node %d: %s\n%.1000s%.1000s", n.id, line, out, &stderr)
+	if err != nil {
 		n.Fatal(err)
 	}
 	return string(out)

@@ -48,7 +48,8 @@ func send(t *testing.T, method, url, format, body string) string {
 		check(t, err)
 		text, err := io.ReadAll(resp.Body)
 		resp.Body.Close()
-		if check(t, err); resp.StatusCode < http.StatusMultipleChoices {
+		check(t, err)
+		if resp.StatusCode < http.StatusMultipleChoices {
 			return string(text)
 		}
 		if resp.StatusCode != http.StatusServiceUnavailable || time.Now().After(end) {

@@ -78,7 +78,8 @@ func TestMemoryAtTenTimesTheRecords(t *testing.T) {
 		small, _ := s.measure(strings.ReplaceAll(line, "TOPIC", "few"), few)
 		large, _ := s.measure(strings.ReplaceAll(line, "TOPIC", "many"), 10*few)
 		// The collector's timing moves a peak. The further records have 110 MB even when compressed.
-		if t.Logf("%.0f MB, then %.0f MB: %s", small, large, line); large > 1.5*small {
+		t.Logf("%.0f MB, then %.0f MB: %s", small, large, line)
+		if large > 1.5*small {
 			t.Error("the memory grows with the records")
 		}
 	}

@@ -86,7 +86,8 @@ func (s site) spawn(argv ...string) *target.Broker {
 	p, err := target.Spawn(s.inside(argv...)...)
 	s.must(err)
 	s.Cleanup(func() {
-		if p.Kill(); s.Failed() {
+		p.Kill()
+		if s.Failed() {
 			s.Logf("%s:\n%s", argv[0], p.Log()[max(len(p.Log())-1500, 0):])
 		}
 	})

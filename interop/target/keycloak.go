@@ -61,7 +61,8 @@ func Serve(t *testing.T, ready string, argv ...string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if process.Kill(); t.Failed() {
+		process.Kill()
+		if t.Failed() {
 			t.Log(process.Log())
 		}
 	})

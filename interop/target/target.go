@@ -291,7 +291,8 @@ func (b *Broker) Stop() error {
 	dump := time.AfterFunc(stopLimit, func() { _ = process.Signal(syscall.SIGQUIT) })
 	kill := time.AfterFunc(stopLimit+10*time.Second, func() { _ = process.Kill() })
 	b.signal(syscall.SIGTERM)
-	if kill.Stop(); !dump.Stop() {
+	kill.Stop()
+	if !dump.Stop() {
 		return ErrHangs
 	}
 	var exit *exec.ExitError

@@ -47,7 +47,8 @@ func await(t *testing.T, try func() error) {
 	t.Helper()
 	ctx, tick := patiently(t), time.Tick(200*time.Millisecond)
 	for err := try(); err != nil; err = try() {
-		if <-tick; ctx.Err() != nil {
+		<-tick
+		if ctx.Err() != nil {
 			t.Fatal(err)
 		}
 	}
@@ -150,7 +151,8 @@ func spawnUntil(t *testing.T, signal os.Signal, c clients.Command, args ...strin
 		cmd.Wait()
 	})
 	t.Cleanup(func() {
-		if kill(); t.Failed() {
+		kill()
+		if t.Failed() {
 			t.Logf("%s", log.Bytes()[max(0, log.Len()-4000):])
 		}
 	})

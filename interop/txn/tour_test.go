@@ -121,7 +121,8 @@ func saramaTour(t *testing.T, addr, name string) (printed []string) {
 	write := func(p sarama.SyncProducer, value string, offset int64) sarama.SyncProducer {
 		must(t, p.BeginTxn())
 		_, _, err := p.SendMessage(&sarama.ProducerMessage{Topic: name, Value: sarama.StringEncoder(value)})
-		if must(t, err); offset > 0 {
+		must(t, err)
+		if offset > 0 {
 			must(t, p.AddOffsetsToTxn(map[string][]*sarama.PartitionOffsetMetadata{name: {{Offset: offset}}}, name))
 		}
 		return p

@@ -101,7 +101,8 @@ func start(t *testing.T) *node {
 	check(t, err)
 	n.Addr, n.Dir = addr, dir
 	t.Cleanup(func() {
-		if n.Kill(); t.Failed() {
+		n.Kill()
+		if t.Failed() {
 			t.Log(n.Log())
 		}
 	})

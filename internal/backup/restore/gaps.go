@@ -63,7 +63,8 @@ func (g gap) fill(log *storage.Log) error {
 		if err := appendMarker(log, next, open, false); err != nil {
 			return err
 		}
-		if next++; next == g.end {
+		next++
+		if next == g.end {
 			return nil // abortInstead and endTransactions end the others
 		}
 	}

@@ -26,7 +26,8 @@ func TestServerCopiesAnObjectWhoseIndexIsRight(t *testing.T) {
 
 	var copies, uploads atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		switch w.Header().Set("ETag", `"1"`); {
+		w.Header().Set("ETag", `"1"`)
+		switch {
 		case req.Header.Get("X-Amz-Copy-Source") != "":
 			copies.Add(1)
 			fmt.Fprint(w, "<CopyObjectResult></CopyObjectResult>")

@@ -144,7 +144,8 @@ func ParsePlan(text string) (p Plan, _ error) {
 	for n := r.Varint(); n > 0 && r.Ok(); n-- {
 		p.Brokers = append(p.Brokers, r.Varint())
 	}
-	if p.readChoices(&r); p.String() != text {
+	p.readChoices(&r)
+	if p.String() != text {
 		return Plan{}, fmt.Errorf("%q is not a plan. Copy the whole plan from the first node, and use the same version of Ottla", text)
 	}
 	return p, nil

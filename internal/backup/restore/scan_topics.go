@@ -78,7 +78,8 @@ func (r *restorer) nameGuessed(topics map[metadata.UUID]*point.Described, guesse
 		}
 		names = append(names, t.Name)
 	}
-	if slices.Sort(names); len(names) > 0 {
+	slices.Sort(names)
+	if len(names) > 0 {
 		r.warnf("Configs and partition counts are guessed for %s: the bucket does not describe them. They may be deleted topics. "+
 			"They keep all records, are not compacted, and lack the last partitions if those have no objects.", strings.Join(names, ", "))
 	}

@@ -80,7 +80,8 @@ func (v *verifier) result(names, left []point.Name, restorable map[point.Name]bo
 		if !current[n.Series] {
 			continue
 		}
-		if result.Points++; restorable[n] {
+		result.Points++
+		if restorable[n] {
 			result.Restorable, result.Newest = result.Restorable+1, n.String()
 		}
 	}

@@ -39,7 +39,8 @@ func (v *verifier) verifyOthers(ctx context.Context, findGaps bool) error {
 		if l.err = l.verify(ctx, v.root); errors.Is(l.err, objstore.ErrNotFound) {
 			return nil // the cluster has deleted it since the listing
 		}
-		if v.judge(l.path(), l.size, l.err); !extent.IsDamage(l.err) {
+		v.judge(l.path(), l.size, l.err)
+		if !extent.IsDamage(l.err) {
 			return l.err
 		}
 		v.note(l.err)

@@ -220,7 +220,8 @@ func TestReceiveInOrder(t *testing.T) {
 			if err != nil {
 				break
 			}
-			if good++; string(body) != "x" {
+			good++
+			if string(body) != "x" {
 				t.Errorf("%s: body %q", c.name, body)
 			}
 		}

@@ -261,7 +261,8 @@ func (s *search) compare(r *kgo.Record) {
 		return
 	}
 	decided := f.decide()
-	if s.apply(r.Offset, decided); !decided.skips() && r.Key != nil && s.keys != nil {
+	s.apply(r.Offset, decided)
+	if !decided.skips() && r.Key != nil && s.keys != nil {
 		s.keys.notePending(pendingKey{maphash.Bytes(s.seed, r.Key), due, r.Offset < s.sharedEnd() && !s.wasStarted()})
 	}
 }
@@ -282,7 +283,8 @@ func (s *search) factsOf(r *kgo.Record, order int, rank header.Rank) recordFacts
 }
 
 func (s *search) apply(offset int64, v verdict) {
-	if s.counts.of[v]++; v.skips() {
+	s.counts.of[v]++
+	if v.skips() {
 		s.found.Offsets[s.partition] = append(s.found.Offsets[s.partition], offset)
 	}
 }

@@ -18,7 +18,8 @@ func TestOnlyACertainLossCountsAsGone(t *testing.T) {
 		c.Last[0] = header.Rank{Ms: now, Offset: offset}
 		l.recent = append(l.recent, c)
 	}
-	if l.findGone(0); !slices.Equal(l.counts.gone, []string{"0:3"}) {
+	l.findGone(0)
+	if !slices.Equal(l.counts.gone, []string{"0:3"}) {
 		t.Errorf("gone: %q", l.counts.gone)
 	}
 }

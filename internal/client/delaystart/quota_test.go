@@ -42,7 +42,8 @@ func TestLostRecordsAreDeliveredAndFoundUnderAQuota(t *testing.T) {
 		r.Check(nil, d.writeLost(r.Context(), cl, topic, shortTimeout, commit))
 		r.LimitAll("consumer_byte_rate", 5000)
 		found, err := FindDelivered(r.Context(), cl, topic, Options{Timeout: shortTimeout})
-		if r.Check(nil, err); !slices.Equal(found.Offsets[0], offsets) {
+		r.Check(nil, err)
+		if !slices.Equal(found.Offsets[0], offsets) {
 			r.Errorf("it finds %v", found.Offsets)
 		}
 	})

@@ -93,7 +93,8 @@ func (r *Result) count(l *letter) {
 	case letterReplaced:
 		r.Replaced++
 	case letterRefused:
-		if r.Refused++; r.Refused <= maxRefusals {
+		r.Refused++
+		if r.Refused <= maxRefusals {
 			r.Warnings = append(r.Warnings, "given up: "+l.problem().Error())
 		}
 	default:

@@ -42,7 +42,8 @@ func (r *rig) wantWarnings(o redrive.Options, want string) {
 			}
 		}
 	}
-	if r.redrive(o, " to copy"); strings.Join(got, ", ") != want {
+	r.redrive(o, " to copy")
+	if strings.Join(got, ", ") != want {
 		r.Errorf("the plan warns of %q, want %q", got, want)
 	}
 }
@@ -51,7 +52,8 @@ func (r *rig) wantEnd(topic string, partition int32, want int64) {
 	r.Helper()
 	r.Committed(topic)
 	ends, err := r.Admin.ListEndOffsets(r.Context(), topic)
-	if r.Check(nil, err); ends[topic][partition].Offset != want {
+	r.Check(nil, err)
+	if ends[topic][partition].Offset != want {
 		r.Fatalf("%s [%d] ends at %d, want %d", topic, partition, ends[topic][partition].Offset, want)
 	}
 }

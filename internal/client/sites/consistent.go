@@ -133,7 +133,8 @@ func (x saver) readMarkers(ctx context.Context, s *SavedTopic) (map[producerIn][
 			return
 		}
 		kind, err := record.ParseControlKey(r.Key)
-		if count++; err != nil || count > maxMarkers {
+		count++
+		if err != nil || count > maxMarkers {
 			fail(cmp.Or(err, fmt.Errorf("more than %d transactions are beyond the cut", maxMarkers)))
 		}
 		at := producerIn{r.Partition, r.ProducerID}

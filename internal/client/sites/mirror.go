@@ -49,7 +49,8 @@ func describeMirrors(ctx context.Context, cl *kgo.Client, refresh bool) ([]link.
 			}
 		})
 	}
-	if requests.Wait(); !slices.Contains(errs, nil) {
+	requests.Wait()
+	if !slices.Contains(errs, nil) {
 		return nil, cmp.Or(cmp.Or(errs...), errors.New("no broker runs"))
 	}
 	all := link.Merge(slices.Concat(parts...))

@@ -39,7 +39,8 @@ type SavedTopic struct {
 // newSavedTopic takes the cuts of the first partitions. The others are saved whole.
 func newSavedTopic(t *kmsg.MetadataResponseTopic, cuts []link.Cut) *SavedTopic {
 	s := &SavedTopic{Topic: client.Deref(t.Topic), id: client.FormatID(t.TopicID), replicas: -1, cuts: make([]link.Cut, len(t.Partitions))}
-	if copy(s.cuts, cuts); len(t.Partitions) > 0 {
+	copy(s.cuts, cuts)
+	if len(t.Partitions) > 0 {
 		s.replicas = int16(len(t.Partitions[0].Replicas))
 	}
 	s.As = s.name(s.id)

@@ -188,7 +188,8 @@ func CopySchemas(ctx context.Context, from, to *sr.Client, dryRun bool) (*Schema
 
 func (c *SchemaCopy) obstaclef(format string, args ...any) {
 	const shown = 20
-	if c.obstacles++; c.obstacles <= shown {
+	c.obstacles++
+	if c.obstacles <= shown {
 		c.Obstacles = append(c.Obstacles, fmt.Sprintf(format, args...))
 	} else {
 		c.Obstacles = append(c.Obstacles[:shown], fmt.Sprintf("and %d more", c.obstacles-shown))

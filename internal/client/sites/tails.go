@@ -305,7 +305,8 @@ func (r *Reversal) compareSides(ctx context.Context, t *tail) error {
 		cut := &t.cuts[p.Partition]
 		for back, end := int64(firstCompared), min(cut.Offset, t.ends[p.Partition].Offset); end > 0; back *= 16 {
 			v := &VerifiedPartition{Topic: t.Topic, Partition: p.Partition, Verified: link.Verified{Next: max(0, end-back)}}
-			if v.run(ctx, r.New, p.Leader, r.Name); v.Difference != "" {
+			v.run(ctx, r.New, p.Leader, r.Name)
+			if v.Difference != "" {
 				cut.Offset = min(cut.Offset, v.DiffersAt)
 			} else if v.Error != "" && t.replaced {
 				cut.Offset = 0

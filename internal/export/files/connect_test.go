@@ -63,7 +63,8 @@ func TestTimesOfDebezium(t *testing.T) {
 			envelope(fmt.Sprintf(`"type":%q,"name":%q`, connect, name), c.value))
 		for i := range all {
 			file := write(t, JSONLines, rows.Options{Registry: r.Client, Connect: true}, all[i:i+1])
-			if wantLines(t, file, `{"v":`+c.want+`,"id":1,`); strings.Contains(file, `"_kafka_error":"v: `) != (c.want == "null") {
+			wantLines(t, file, `{"v":`+c.want+`,"id":1,`)
+			if strings.Contains(file, `"_kafka_error":"v: `) != (c.want == "null") {
 				t.Errorf("only a null has an error: %s", file)
 			}
 			if i < 3 {
@@ -101,7 +102,8 @@ func TestDecimalsOfConnect(t *testing.T) {
 		{declared(`"scale":"2"`, `[]`), "null"},
 	} {
 		file := write(t, JSONLines, rows.Options{Registry: r.Client, Connect: true}, records(c.value))
-		if wantLines(t, file, `{"v":`+c.want+`,`); strings.Contains(file, `"_kafka_error":null`) == (c.want == "null") {
+		wantLines(t, file, `{"v":`+c.want+`,`)
+		if strings.Contains(file, `"_kafka_error":null`) == (c.want == "null") {
 			t.Errorf("only a null has an error: %s", file)
 		}
 	}

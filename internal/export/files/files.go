@@ -142,12 +142,14 @@ func (w *Writer) Write(ctx context.Context, r *kgo.Record) error {
 	values := w.union.Arrange(w.decoder, r, &row)
 	w.Rows++
 	if row.Bad() {
-		if w.Bad++; w.Bad == 1 {
+		w.Bad++
+		if w.Bad == 1 {
 			w.FirstBad = fmt.Sprintf("partition %d, offset %d: %s", r.Partition, r.Offset, row.Problem())
 		}
 	}
 	if row.Untyped() {
-		if w.Untyped++; w.Untyped == 1 {
+		w.Untyped++
+		if w.Untyped == 1 {
 			_, _, w.Envelopes = format.SplitEnvelope(r.Value)
 		}
 	}

@@ -193,7 +193,8 @@ func TestRegistryOutageIsNoBadRecord(t *testing.T) {
 	}
 	r.Outage.Store(0)
 	record.Key = bytes.Repeat([]byte{1}, 20) // as if it had a GUID, for which this registry has no route
-	if must(t, w.Write(t.Context(), record)); w.Rows != 1 || w.Bad != 0 {
+	must(t, w.Write(t.Context(), record))
+	if w.Rows != 1 || w.Bad != 0 {
 		t.Errorf("%d rows, %d bad", w.Rows, w.Bad)
 	}
 }
@@ -332,7 +333,8 @@ func TestColumnsWithFarTimesAreNamed(t *testing.T) {
 		value = binary.AppendVarint(value, n)
 	}
 	w := NewWriter(io.Discard, Parquet, rows.NewDecoder(rows.Options{Registry: r.Client}))
-	if writeAll(t, w, records(value)); fmt.Sprint(w.FarTimes()) != "[far times.element]" || w.Bad != 0 {
+	writeAll(t, w, records(value))
+	if fmt.Sprint(w.FarTimes()) != "[far times.element]" || w.Bad != 0 {
 		t.Error(w.FarTimes(), w.FirstBad)
 	}
 }

@@ -70,7 +70,8 @@ func upperText(text []byte) []byte {
 		return []byte(short)
 	}
 	for i := len(runes) - 1; i >= 0; i-- {
-		if runes[i]++; utf8.ValidRune(runes[i]) {
+		runes[i]++
+		if utf8.ValidRune(runes[i]) {
 			return []byte(string(runes[:i+1]))
 		}
 	}

@@ -31,7 +31,8 @@ func evolve(r *rand.Rand, lossy bool) (versions [][]modelField) {
 		rename := func(f *modelField, to string) { f.name, f.aliases = to, append(slices.Clone(f.aliases), f.name) }
 		switch old, step := f.name, r.IntN(7); {
 		case step < 3 && free && dropped[name].aliases == nil && (lossy || !slices.Contains(f.aliases, name)):
-			if rename(f, name); step == 0 {
+			rename(f, name)
+			if step == 0 {
 				fields = slices.Insert(fields, r.IntN(2), modelField{number, old, nil})
 			}
 		case step == 3 && free && dropped[name].number == 0:

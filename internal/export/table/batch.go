@@ -111,7 +111,8 @@ func (s *session) writeOrHold(ctx context.Context, r *kgo.Record, row rows.Row) 
 	if len(b.open) < maxOpenFiles || b.use(key) != nil {
 		return s.writeRow(ctx, key, row, values)
 	}
-	if b.hold(key, r); b.waitingBytes >= maxWaitingBytes || len(b.waiting) >= maxBatchFiles {
+	b.hold(key, r)
+	if b.waitingBytes >= maxWaitingBytes || len(b.waiting) >= maxBatchFiles {
 		return s.writeWaiting(ctx)
 	}
 	return nil
@@ -167,7 +168,8 @@ func (s *session) writeRow(ctx context.Context, key string, row rows.Row, values
 	b.rows++
 	f.rows++
 	if row.Bad() {
-		if b.bad++; b.bad == 1 {
+		b.bad++
+		if b.bad == 1 {
 			b.firstProblem = row.Problem()
 		}
 	}

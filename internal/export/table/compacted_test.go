@@ -132,7 +132,8 @@ func TestCompactionDuringARunDropsNoKey(t *testing.T) {
 			r.produceKey("b", 0)
 			o, other := r.options(), r.writer(r.options())
 			compact := sync.OnceFunc(func() {
-				if r.compactAway("a", 0); overtaken {
+				r.compactAway("a", 0)
+				if overtaken {
 					r.must(other.write(t.Context(), t.Context(), []int32{0}))
 					r.has("_kafka_offset", "1")
 				}

@@ -78,7 +78,8 @@ func TestTableRemembersWhetherToExpire(t *testing.T) {
 		o := r.options()
 		o.ExpireSnapshots, o.Now = step.flag, func() time.Time { return now }
 		r.produceJSON(0, "1")
-		if r.write(o); r.describe().Snapshots != step.snapshots {
+		r.write(o)
+		if r.describe().Snapshots != step.snapshots {
 			t.Fatalf("%d snapshots after step %d", r.describe().Snapshots, i)
 		}
 	}
@@ -278,7 +279,8 @@ func TestExpiryKeepsTheOffsetsOfATag(t *testing.T) {
 	r.produceJSON(0, "5")
 	r.write(o)
 	o.AcceptRollback, o.Now = true, func() time.Time { return time.Now().AddDate(0, 1, 0) }
-	if r.write(o); len(r.version().Snapshots) != 4 {
+	r.write(o)
+	if len(r.version().Snapshots) != 4 {
 		t.Errorf("%d snapshots", len(r.version().Snapshots))
 	}
 	r.rollBack(tagged)

@@ -50,7 +50,8 @@ type backoff struct {
 // pause waits before another attempt. It returns the error if there is to be none.
 func (w *writer) pause(ctx context.Context, err error) error {
 	b := &w.backoff
-	if b.failures++; b.failures == 1 {
+	b.failures++
+	if b.failures == 1 {
 		b.since = w.Now()
 	}
 	if isFinal(err) || ctx.Err() != nil || w.RetryTimeout > 0 && w.Now().Sub(b.since) > w.RetryTimeout {

@@ -200,7 +200,8 @@ func (r *rig) has(name, want string) {
 			}
 		}
 	}
-	if slices.Sort(values); strings.Join(values, " ") != want {
+	slices.Sort(values)
+	if strings.Join(values, " ") != want {
 		r.Fatalf("%s has %q, want %s", name, values, want)
 	}
 }

@@ -93,7 +93,8 @@ func (a *assignment) actives(tasks []Task, members int) {
 				if a.hosts[task] != nil || t.previous[task].Role != role || len(t.tasks) >= share+min(extra, 1) {
 					continue
 				}
-				if a.give(t, task, Active); len(t.tasks) > share {
+				a.give(t, task, Active)
+				if len(t.tasks) > share {
 					extra--
 				}
 			}

@@ -135,7 +135,8 @@ func TestAssign(t *testing.T) {
 			}
 			for task, in := range hosts {
 				want := map[string]int{"0": min(1+standbys, len(processes)), "1": 1}[task.Subtopology]
-				if slices.Sort(in); len(in) != want || len(slices.Compact(in)) != want {
+				slices.Sort(in)
+				if len(in) != want || len(slices.Compact(in)) != want {
 					t.Fatalf("seed %d: %v is in processes %v, want %d", seed, task, in, want)
 				}
 			}

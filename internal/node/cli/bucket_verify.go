@@ -65,7 +65,8 @@ func verifyClusters(ctx context.Context, app *cli.App, clusters []storedCluster)
 		var done atomic.Int64
 		stop := showProgress(app, func() string { return display.Size(done.Load()) + " verified" })
 		v, err := restore.Verify(ctx, c.root, &done)
-		if stop(); err != nil {
+		stop()
+		if err != nil {
 			return fmt.Errorf("cluster %s: %w", c.Name, err)
 		}
 		newest, _ := point.ParseName(v.Newest)

@@ -87,7 +87,8 @@ type releaser struct {
 
 // due is called each second with the bytes allocated in it, of the live heap, and resident.
 func (r *releaser) due(allocated, live, resident uint64) bool {
-	if r.quiet++; allocated >= live/quietDivisor {
+	r.quiet++
+	if allocated >= live/quietDivisor {
 		r.quiet = 0
 	}
 	r.pause, r.least = max(0, r.pause-1), min(r.least, resident)

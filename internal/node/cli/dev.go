@@ -94,7 +94,8 @@ func (d *devCluster) run(user context.Context, app *cli.App) error {
 			go func() { fail(d.nodes[i].Wait()) }()
 		})
 	}
-	if starting.Wait(); ctx.Err() == nil {
+	starting.Wait()
+	if ctx.Err() == nil {
 		if err := d.manifest.apply(ctx, d.nodes[0], log); err != nil && !d.manifest.hasData {
 			return err
 		}
@@ -104,7 +105,8 @@ func (d *devCluster) run(user context.Context, app *cli.App) error {
 		}
 		go paceCollector(ctx)
 	}
-	if <-ctx.Done(); interrupted(user) {
+	<-ctx.Done()
+	if interrupted(user) {
 		return nil
 	}
 	return context.Cause(ctx)

@@ -78,7 +78,8 @@ func TestLoginRenewalAndLogout(t *testing.T) {
 	expect(list, 1, "a login is required")
 	storeExpired(copied)
 	expect(list, 1, "has ended the login")
-	if expect("profile delete work", 0, "deleted"); stored().Refresh != "" {
+	expect("profile delete work", 0, "deleted")
+	if stored().Refresh != "" {
 		t.Error("the tokens outlive their profile")
 	}
 }

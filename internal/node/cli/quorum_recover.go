@@ -38,7 +38,8 @@ the highest offset. It keeps a copy of the old metadata. Old voters are refused 
 			if err != nil {
 				return err
 			}
-			if app.Warn(recoveryWarnings(r)); execute && len(r.Obstacles) == 0 {
+			app.Warn(recoveryWarnings(r))
+			if execute && len(r.Obstacles) == 0 {
 				r, err = broker.Recover(cmd.Context(), cfg, env, true)
 			}
 			if err != nil {

@@ -249,7 +249,8 @@ func (t *topicRestore) create(ctx context.Context, r *restoredTopic) error {
 	for name, value := range configs {
 		own[name] = *value
 	}
-	if t.app.Warn(t.warnings(ctx, *r, own, accepted)); !t.dryRun {
+	t.app.Warn(t.warnings(ctx, *r, own, accepted))
+	if !t.dryRun {
 		_, err = t.createdTopic(t.admin.CreateTopics(ctx, int32(r.Partitions), int16(r.Replicas), configs, t.name))
 	}
 	return err
@@ -310,7 +311,8 @@ func (t *topicRestore) await(ctx context.Context) error {
 	for errs := 0; ; {
 		switch configs, err := t.describe(ctx); {
 		case err != nil:
-			if errs++; errs == maxErrors {
+			errs++
+			if errs == maxErrors {
 				return fmt.Errorf("the state of topic %s is unknown: %w", t.name, err)
 			}
 		case configs[config.RestoreProblem] != "":

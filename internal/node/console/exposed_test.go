@@ -43,7 +43,8 @@ func TestExposedListener(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if response.Body.Close(); response.StatusCode != want {
+				response.Body.Close()
+				if response.StatusCode != want {
 					t.Errorf("%s: %s, want %d", path, response.Status, want)
 				}
 			}

@@ -53,7 +53,8 @@ func TestPagesOfRecords(t *testing.T) {
 	b.await("GET topic?name=t", 200, "Records at most 126 ", "KiB Partitions 4", "50 shown")
 
 	down, up := slices.Concat(b.turn("topic?name=t", "Older")...), slices.Concat(b.turn("topic?name=t&offset=0", "Newer")...)
-	if slices.Reverse(down); !slices.Equal(down, up) || len(up) != 120 || len(slices.Compact(slices.Sorted(slices.Values(up)))) != 120 {
+	slices.Reverse(down)
+	if !slices.Equal(down, up) || len(up) != 120 || len(slices.Compact(slices.Sorted(slices.Values(up)))) != 120 {
 		t.Errorf("from the newest: %v\nfrom the oldest: %v", down, up)
 	}
 	if odd := slices.Concat(b.turn("topic?name=t&value=1&before=end", "Older")...); len(odd) != 60 {

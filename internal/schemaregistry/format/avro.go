@@ -62,7 +62,8 @@ const maxNameBytes = 1024
 func parseAvro(ctx context.Context, text string, imports []imported) (Schema, error) {
 	p := newAvroParser()
 	for _, i := range imports {
-		if p.document(i.text); p.err != nil || ctx.Err() != nil {
+		p.document(i.text)
+		if p.err != nil || ctx.Err() != nil {
 			return nil, fmt.Errorf("reference %s: %w", i.name, errors.Join(p.err, ctx.Err()))
 		}
 	}

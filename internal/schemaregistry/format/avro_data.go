@@ -22,7 +22,8 @@ func (s *avroSchema) walk(payload []byte, maxNames int64) error {
 	}
 	// Only nulls and records take no bytes, so a value needs few steps for each.
 	r := avroReader{budget: budget{steps: min(1000+8*len(payload), 2*MaxPayloadBytes)}, rest: payload}
-	if r.skip(s.root); r.err == nil && len(r.rest) > 0 {
+	r.skip(s.root)
+	if r.err == nil && len(r.rest) > 0 {
 		return fmt.Errorf("%d bytes follow the value", len(r.rest))
 	}
 	if r.names > maxNames {

@@ -127,7 +127,8 @@ func (w *javaWriter) schema(v any, space string) any {
 			keepAttributes(v, member)
 			v.set(member, w.schema(v.values[member], space))
 		default:
-			if keepAttributes(v); len(v.names) == 1 {
+			keepAttributes(v)
+			if len(v.names) == 1 {
 				return kind
 			}
 		}
@@ -208,7 +209,8 @@ func setAliases(o *object, spell func(string) string) {
 			seen[alias], aliases = true, append(aliases, alias)
 		}
 	}
-	if o.set("aliases", aliases); aliases == nil {
+	o.set("aliases", aliases)
+	if aliases == nil {
 		o.remove("aliases")
 	}
 }

@@ -79,7 +79,8 @@ func (e *exampleBuilder) avro(t *avroType) (any, bool) {
 			o := newObject()
 			for _, f := range t.fields {
 				value, ok := e.avro(f.typ)
-				if o.set(f.name, value); !ok || !e.spend(len(f.name)) {
+				o.set(f.name, value)
+				if !ok || !e.spend(len(f.name)) {
 					return nil, false
 				}
 			}
@@ -198,7 +199,8 @@ func (e *exampleBuilder) protoFields(m protoreflect.MessageDescriptor) (any, boo
 }
 
 func (e *exampleBuilder) protoValue(f protoreflect.FieldDescriptor) (any, bool) {
-	switch e.values++; {
+	e.values++
+	switch {
 	case f.IsMap():
 		key, _ := e.protoValue(f.MapKey())
 		value, ok := e.protoValue(f.MapValue())

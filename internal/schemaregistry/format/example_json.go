@@ -96,7 +96,8 @@ func (d *jsonDraft) annotate(source *object) {
 }
 
 func (d *jsonDraft) build(t typeSet) (any, bool) {
-	switch d.values++; t {
+	d.values++
+	switch t {
 	case typeObject:
 		return d.within(fmt.Sprint(d.plain), d.object) // the addresses of the keywords stand for the type
 	case typeArray:
@@ -255,7 +256,8 @@ func (d *jsonDraft) matching(re *syntax.Regexp, missing *int) string {
 		count := map[syntax.Op]span{syntax.OpStar: {0, -1}, syntax.OpPlus: {1, -1}, syntax.OpQuest: {0, 1}, syntax.OpRepeat: {re.Min, re.Max}}[op]
 		for i := 0; i != count.most && (i < count.least || *missing > 0) && !d.exhausted(); i++ {
 			part := d.matching(re.Sub[0], new(0))
-			if text.WriteString(part); i >= count.least {
+			text.WriteString(part)
+			if i >= count.least {
 				*missing -= max(1, utf8.RuneCountInString(part))
 			}
 		}

@@ -97,7 +97,8 @@ func (in *Inference) addMembers(s *shape, d *document, object, depth int) {
 	position := 0
 	for name, value := range d.members(object) {
 		member := s.members[string(name)]
-		switch position++; {
+		position++
+		switch {
 		case member != nil:
 		case depth > 0 && len(s.members) == maxInferredMembers:
 			s.widen(column.JSON)

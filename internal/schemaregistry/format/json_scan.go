@@ -159,7 +159,8 @@ func (d *document) scanNumber(start int) int {
 		p, kind = d.skipDigits(p+1), typeFraction
 	}
 	if c := d.at(p); c == 'e' || c == 'E' {
-		if p++; d.at(p) == '+' || d.at(p) == '-' {
+		p++
+		if d.at(p) == '+' || d.at(p) == '-' {
 			p++
 		}
 		p, kind = d.skipDigits(p), typeFraction

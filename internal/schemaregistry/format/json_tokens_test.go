@@ -123,7 +123,8 @@ func FuzzTokens(f *testing.F) {
 	}
 	s := mustParse(f, JSON, `{"properties":{"a":{"type":"number"},"b":{"type":"string"},"c":{"$ref":"#"}},"items":{"$ref":"#"}}`).(*jsonSchema)
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if sameAsTree(t, s, text); scanJSON(text) != nil && !json.Valid(text) {
+		sameAsTree(t, s, text)
+		if scanJSON(text) != nil && !json.Valid(text) {
 			t.Errorf("%q is not JSON", text)
 		}
 	})

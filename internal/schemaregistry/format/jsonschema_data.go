@@ -147,7 +147,8 @@ func (v validator) all(r *rule, value any, seen evaluated) *mismatch {
 	}
 	for i, name := range (place{value: value}).children() {
 		var m *mismatch
-		switch seen.add(name); {
+		seen.add(name)
+		switch {
 		case v.spend(1+len(name)/64) && own[name]:
 		case isObject:
 			m = v.check(r.unevaluatedProperties, o.values[name], nil)

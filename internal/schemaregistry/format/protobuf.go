@@ -270,7 +270,8 @@ func (s *protoSchema) withIndexes(payload []byte) []byte {
 }
 
 func (s *protoSchema) marshalJSON(b *budget, m proto.Message) ([]byte, error) {
-	if s.weigh(b, m.ProtoReflect()); b.exhausted() {
+	s.weigh(b, m.ProtoReflect())
+	if b.exhausted() {
 		return nil, errTooComplex
 	}
 	text, err := protojson.MarshalOptions{Resolver: s.dynamic, UseProtoNames: true, EmitDefaultValues: true}.Marshal(m)

@@ -23,7 +23,8 @@ type protoReader struct {
 }
 
 func (r *protoReader) message(m protoreflect.MessageDescriptor, data []byte, depth int) error {
-	if r.messages++; depth >= maxDepth {
+	r.messages++
+	if depth >= maxDepth {
 		return errTooComplex
 	}
 	r.undecided = r.undecided || m.RequiredNumbers().Len() > 0

@@ -95,7 +95,8 @@ func (s *protoSchema) typedMessage(m protoreflect.MessageDescriptor, value any) 
 		s.typedFields(inner, o)
 	case isObject && !hasOwnJSON(m):
 		logical := protoLogical(m.FullName(), o)
-		if s.typedFields(m, o); logical.Typed != nil {
+		s.typedFields(m, o)
+		if logical.Typed != nil {
 			return logical
 		}
 	case m.Name() == "Timestamp":

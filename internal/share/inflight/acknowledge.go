@@ -145,7 +145,8 @@ func (w *Window) NextDeadline() (next time.Duration) {
 
 // retry is release with a backoff.
 func (w *Window) retry(r *run, now time.Duration) {
-	if w.release(r); r.State == Available && w.backsOff() {
+	w.release(r)
+	if r.State == Available && w.backsOff() {
 		r.deadline = now + w.backoff(r.Deliveries)
 	}
 }

@@ -58,7 +58,8 @@ func TestWaitingRecordsAreBounded(t *testing.T) {
 	w.Rules.MaxLocks = 100
 	w.Expire(time.Second)
 	a := Acquisition{Member: "m", Deadline: time.Hour, MaxRecords: 1 << 30}
-	if w.Acquire(&a, 0, 1<<40); a.Records != 100 {
+	w.Acquire(&a, 0, 1<<40)
+	if a.Records != 100 {
 		t.Errorf("%d records are locked", a.Records)
 	}
 }
@@ -80,7 +81,8 @@ func TestBackoffDoubles(t *testing.T) {
 func TestFarRecordsAreReadApart(t *testing.T) {
 	w := New(backoffRules(), 0, []Batch{{0, 0, Archiving, 1}, {1, 1, Available, 1}, {2, 99_999, Archived, 1}, {100_000, 100_000, Archiving, 1}})
 	a := Acquisition{Member: "m", Deadline: time.Hour, MaxRecords: 500}
-	if w.Acquire(&a, 0, 9); a.Records != 1 || !a.Done || len(w.NextDeadLetters(10)) != 1 {
+	w.Acquire(&a, 0, 9)
+	if a.Records != 1 || !a.Done || len(w.NextDeadLetters(10)) != 1 {
 		t.Errorf("%+v, letters %v", a, w.NextDeadLetters(10))
 	}
 }

@@ -50,7 +50,8 @@ func TestWindowModel(t *testing.T) {
 		steps := []func(){m.acquire, m.acquire, m.acquire, m.acknowledge, m.acknowledge, m.acknowledge, m.expire, m.disconnect, m.archive, m.store, m.store, m.crash, m.outdate}
 		for step := 0; m.start < int64(len(m.fates)); step++ {
 			steps[m.rng.IntN(len(steps))]()
-			if m.compare(); t.Failed() || step > 20_000 {
+			m.compare()
+			if t.Failed() || step > 20_000 {
 				t.Fatalf("seed %d, step %d, window %+v", seed, step, m.w)
 			}
 		}
@@ -187,7 +188,8 @@ func (m *model) archive() {
 		}
 	}
 	o := min(m.w.Start()+m.rng.Int64N(20), int64(len(m.fates)-1))
-	if m.w.Skip(o, o); m.fates[o].state == Available {
+	m.w.Skip(o, o)
+	if m.fates[o].state == Available {
 		m.fates[o].state, m.fates[o].deadline = Archived, 0
 	}
 }
@@ -264,7 +266,8 @@ func FuzzMerge(f *testing.F) {
 func TestWindowIsBounded(t *testing.T) {
 	w := New(Rules{DeliveryLimit: 5, MaxLocks: 2000}, 0, nil)
 	a := Acquisition{Member: "a", Deadline: 1, MaxRecords: 1}
-	if w.Acquire(&a, 0, 1<<31); a.Records != 2000+overshoot || w.Bytes() > 2*runBytes {
+	w.Acquire(&a, 0, 1<<31)
+	if a.Records != 2000+overshoot || w.Bytes() > 2*runBytes {
 		t.Fatalf("%d records in %d bytes", a.Records, w.Bytes())
 	}
 	if err := w.Acknowledge("a", []Ack{{0, a.Records - 1, slices.Repeat([]int8{Accept, Reject}, int(a.Records/2))}}, 0, 1); err != nil {

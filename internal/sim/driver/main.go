@@ -136,7 +136,8 @@ func (d *driver) simulate() error {
 	fmt.Printf("%d plan files, then seeds from %d\n", len(kept), d.first)
 	total := summary{coverage: map[string]int{}}
 	for o := range d.runAll(d.work(kept)) {
-		if total.add(o); total.runs%progressRuns == 0 {
+		total.add(o)
+		if total.runs%progressRuns == 0 {
 			total.printTotals()
 		}
 		if o.Violated != "" {

@@ -76,7 +76,8 @@ func (d *driver) catch(mutant string) bool {
 	d.mutant = mutant
 	total, by := summary{coverage: map[string]int{}}, ""
 	for o := range d.runAll(d.work(nil)) {
-		if total.add(o); o.Violated != "" {
+		total.add(o)
+		if o.Violated != "" {
 			if o.plan.Mutant = ""; d.run(o.plan).Violated == "" {
 				by = fmt.Sprintf("%s, seed %d", o.Violated, o.plan.Seed)
 				break

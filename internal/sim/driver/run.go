@@ -96,11 +96,13 @@ func (d *driver) runAll(plans iter.Seq[plan.Plan]) iter.Seq[outcome] {
 		}
 		for p := range plans {
 			run := d.run
-			if started++; started <= d.twice {
+			started++
+			if started <= d.twice {
 				run = d.runTwice
 			}
 			go func() { outcomes <- run(p) }()
-			if running++; running >= d.jobs {
+			running++
+			if running >= d.jobs {
 				collect()
 			}
 			if !wanted || d.interrupted.Err() != nil {

@@ -13,7 +13,8 @@ import (
 // order therefore loses only the faults that come after it.
 func shrinkPlan(o outcome, budget int, run func(plan.Plan) outcome) outcome {
 	fails := func(p plan.Plan) bool {
-		if budget--; budget < 0 {
+		budget--
+		if budget < 0 {
 			return false
 		}
 		next := run(p)

@@ -30,7 +30,8 @@ func (i interruption) dialer(host *memnet.Host, cancel func()) func(context.Cont
 	var sent atomic.Int64
 	count := func() {
 		if sent.Add(1) == i.requests {
-			if cancel(); i.kill {
+			cancel()
+			if i.kill {
 				host.Kill()
 			}
 		}

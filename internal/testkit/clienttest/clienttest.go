@@ -52,7 +52,8 @@ func OnNodes(t *testing.T, nodes int32, test func(r *Rig), set ...string) {
 		for id := range r.Hosts {
 			starts.Go(func() { r.start(id, append([]string{"controller.quorum.voters=" + strings.Join(voters, ",")}, set...)) })
 		}
-		if starts.Wait(); t.Failed() {
+		starts.Wait()
+		if t.Failed() {
 			return
 		}
 		r.Options = []kgo.Opt{kgo.SeedBrokers("n1:9092"), kgo.Dialer(r.Net.Host("outside").Dial), kgo.DisableClientMetrics(), kgo.MetadataMinAge(50 * time.Millisecond)}
@@ -99,7 +100,8 @@ func (r *Rig) start(id int32, set []string) {
 
 // Check ends the test at an error.
 func (r *Rig) Check(_ any, err error) {
-	if r.Helper(); err != nil {
+	r.Helper()
+	if err != nil {
 		r.Fatal(err)
 	}
 }

@@ -149,7 +149,8 @@ func (r *recorder) cluster(metrics entries) {
 	r.connectTo(banner, "")
 	r.script("replicas")
 	check(r.t, eventually(func() error {
-		if r.scrape(metrics); !strings.Contains(fmt.Sprint(metrics), "fetcherlag") {
+		r.scrape(metrics)
+		if !strings.Contains(fmt.Sprint(metrics), "fetcherlag") {
 			return errors.New("no metric of a follower's lag")
 		}
 		return nil

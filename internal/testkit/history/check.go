@@ -135,7 +135,8 @@ func (h *History) checkCopies(log *finalLog) {
 	copies := map[Value]int{}
 	for _, r := range log.records {
 		original := h.sends[r.Value-1].CopyOf
-		if copies[original]++; original != 0 && log.count[original] == 0 {
+		copies[original]++
+		if original != 0 && log.count[original] == 0 {
 			h.report("lost-write", "%v is a copy of value %d, which is not in the log", r, original)
 		}
 	}

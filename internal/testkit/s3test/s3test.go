@@ -220,7 +220,8 @@ func (s *Server) await(try func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	for err := try(ctx); err != nil; err = try(ctx) {
-		if time.Sleep(20 * time.Millisecond); ctx.Err() != nil {
+		time.Sleep(20 * time.Millisecond)
+		if ctx.Err() != nil {
 			log, _ := os.ReadFile(filepath.Join(s.dir, "log"))
 			s.t.Fatalf("%s does not serve: %v\n%s", s.program, err, log)
 		}

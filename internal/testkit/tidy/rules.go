@@ -38,6 +38,7 @@ var Rules = []Rule{
 	{"checked writes", "quotas, schemas and rights must not depend on who writes", eachFile(uncheckedWrites)},
 	{"one reader", "each reader of its own would have to learn what an answer without records means", eachFile(ownFetches)},
 	{"no init", "an import must have no side effects", eachFile(noInit)},
+	{"plain conditions", "a reader takes a condition for a test, and overlooks an action in it", eachFile(plainConditions)},
 	{"short functions", "a function must be readable in one go", eachFile(shortFunctions)},
 	{"short files", "a file contains one type or one activity", eachFile(shortFiles)},
 	{"no sleeping tests", "a test must wait for a condition; a sleep is slow or flaky, mostly both", eachFile(noSleep)},
@@ -85,8 +86,8 @@ var allowed = map[string][]string{
 // broker fills Env, command line, console, rest and table are clients. The packages of the last
 // three lines are not part of a node.
 var atTheEdge = []string{
-	"internal/vfs", "internal/fetch", "internal/client", "internal/cli", "internal/cli/bench", "internal/node/cli", "internal/console", "internal/rest", "internal/export/table",
-	"internal/client/redrive", "internal/client/delaystart", "internal/client/sites",
+	"internal/vfs", "internal/fetch", "internal/client", "internal/cli", "internal/cli/bench", "internal/node/cli", "internal/console", "internal/rest",
+	"internal/export/table", "internal/client/redrive", "internal/client/delaystart", "internal/client/sites",
 	"internal/testkit/tidy", "internal/testkit/golden", "internal/testkit/securitytest", "internal/testkit/replicatest", "internal/recordschema/gen",
 	"internal/testkit/kerberostest", "internal/testkit/memnet", "internal/testkit/s3test", "internal/testkit/workload", "internal/testkit/clienttest",
 	"internal/testkit/progress", "internal/sim", "internal/sim/worker", "internal/sim/driver", "internal/sim/operations",
@@ -154,6 +155,28 @@ func noInit(s Source) []Finding {
 			found = append(found, Finding{s.at(f), "func init: use the initializer of a variable or a constructor"})
 		}
 	}
+	return found
+}
+
+// plainConditions forbids a call, an increment or a send before the condition
+// of an if or a switch. An assignment may stand there.
+func plainConditions(s Source) []Finding {
+	var found []Finding
+	ast.Inspect(s.ast, func(n ast.Node) bool {
+		var first ast.Stmt
+		switch n := n.(type) {
+		case *ast.IfStmt:
+			first = n.Init
+		case *ast.SwitchStmt:
+			first = n.Init
+		case *ast.TypeSwitchStmt:
+			first = n.Init
+		}
+		if _, assigns := first.(*ast.AssignStmt); first != nil && !assigns {
+			found = append(found, Finding{s.at(first), "a side effect in a condition: give it a line of its own"})
+		}
+		return true
+	})
 	return found
 }
 

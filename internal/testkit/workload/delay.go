@@ -123,7 +123,8 @@ func (c *client) drawDelayed() (*delayed, *kgo.Record) {
 		set(header.Cancel, d.id)
 		return d, r
 	}
-	switch set(header.ID, d.id); c.rand.IntN(3) {
+	set(header.ID, d.id)
+	switch c.rand.IntN(3) {
 	case 0:
 		set(header.DelayMs, delay.Milliseconds())
 	case 1:

@@ -65,7 +65,8 @@ func (c *client) mixOnce(ctx context.Context, commit kgo.TransactionEndTry) erro
 	if err := c.sendAll(ctx, []history.Send{{To: c.anyPartition(), Producer: c.instance(), Txn: txn}}); err != nil {
 		return err
 	}
-	if c.pause(ctx); !commit {
+	c.pause(ctx)
+	if !commit {
 		c.History.SetState(txn, history.Aborted)
 		return c.kafka.EndTransaction(ctx, commit)
 	}

@@ -16,7 +16,8 @@ func parse(src []byte, read func(*kbin.Reader)) error {
 	if v := r.Int16(); r.Ok() && v != version {
 		return fmt.Errorf("it has version %d, and this Ottla reads version %d: use a newer one", v, version)
 	}
-	if read(&r); !r.Ok() || len(r.Src) > 0 {
+	read(&r)
+	if !r.Ok() || len(r.Src) > 0 {
 		return errors.New("its length does not fit its content")
 	}
 	return nil

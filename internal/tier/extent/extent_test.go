@@ -52,7 +52,8 @@ func TestEveryChangedByteIsFound(t *testing.T) {
 	}
 	for pos := range ref.ObjectSize() - trailerLen {
 		object := slices.Concat(batches, tail)
-		if object[pos]++; !IsDamage(read(object)) || !IsDamage(read(object[:pos])) {
+		object[pos]++
+		if !IsDamage(read(object)) || !IsDamage(read(object[:pos])) {
 			t.Errorf("a change or a cut at byte %d is not found", pos)
 		}
 	}
@@ -82,7 +83,8 @@ func TestHeadGrowsWithTheLogarithm(t *testing.T) {
 		t.Errorf("Expand: %v", err)
 	}
 	for ref, err := range o.Extents(t.Context(), h.Refs, next) {
-		if next++; err != nil || ref.End != next {
+		next++
+		if err != nil || ref.End != next {
 			t.Fatalf("%+v, %v", ref, err)
 		}
 	}

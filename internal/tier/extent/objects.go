@@ -184,7 +184,8 @@ func Exists(ctx context.Context, store objstore.Store, path string, size int64) 
 	for range attempts {
 		r := NewReader(store, path, size)
 		err = r.fill(ctx, size-1, make([]byte, 1))
-		if r.Close(); !IsDamage(err) || errors.Is(err, objstore.ErrNotFound) {
+		r.Close()
+		if !IsDamage(err) || errors.Is(err, objstore.ErrNotFound) {
 			break
 		}
 	}

@@ -56,7 +56,8 @@ func (s *stored) scan() string {
 		}
 		next := ref.Base
 		for b := range o.Batches(s.Context(), ref, footer, 0) {
-			if next++; b.NextOffset() != next || next > ref.End {
+			next++
+			if b.NextOffset() != next || next > ref.End {
 				s.Errorf("%+v has offset %d", ref, b.BaseOffset())
 			}
 		}
@@ -89,7 +90,8 @@ func TestScan(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := &stored{T: t, mem: objstore.NewMem(), name: Name{Claim: 1}, epochs: []logfile.EpochEntry{{Epoch: 1}}}
-			if c.write(s); s.scan() != c.want {
+			c.write(s)
+			if s.scan() != c.want {
 				t.Errorf("got %q, want %q", s.scan(), c.want)
 			}
 		})
