@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -49,7 +48,7 @@ func DeleteUser(ctx context.Context, cl *kgo.Client, name string) error {
 	users, err := admin.DescribeUserSCRAMs(ctx, name)
 	if err = cmp.Or(err, users.Error()); IsCode(err, kerr.ResourceNotFound) {
 		notes := append(mistypedUsers(ctx, cl, []string{name}), "no user "+name+" has a password in this cluster")
-		return fmt.Errorf("%s: %s", kerr.ResourceNotFound.Message, notes[0])
+		return ErrorForCode(kerr.ResourceNotFound.Code, &notes[0])
 	} else if err != nil {
 		return err
 	}

@@ -49,6 +49,7 @@ func TestChangesWithoutEffectSaySo(t *testing.T) {
 		s.want(step[0], step[1], succeeds)
 	}
 	s.want("user delete shpo", "did you mean shop", "exit 1$")
+	s.want("user delete shpo --format json", `"code": ?"RESOURCE_NOT_FOUND"`, "exit 1$")
 }
 
 // A node in a container reads the files of root before it gives up that user.
