@@ -69,7 +69,7 @@ func TestBudgetOfGroups(t *testing.T) {
 		c.findCoordinator("app")
 		c.commit("app", "t", 1)
 		exhaust := n.fill(t, budgets.Groups, func(i int) { c.tryCommit(fmt.Sprint("job-", i)) })
-		budgettest.Want(t, n.budgets, budgets.Groups, health.StateWarning, `every group like "job-*"`)
+		budgettest.Want(t, n.budgets, budgets.Groups, health.StateWarning, `every group with a name like "job-*"`)
 		if got := problems(n); got != "[]" {
 			t.Errorf("before a refusal: %s", got)
 		}

@@ -41,7 +41,7 @@ func TestHealthNamesAFullDiskWithoutAWrite(t *testing.T) {
 				w.must(vfs.WriteFileAtomic(w.mem, "/other", make([]byte, 1<<20), 0o644))
 				w.leaveFree(free)
 				notReady(t, n, dataIsFull)
-				if got := problems(n); got != "[node 1 cannot write to /data, because the disk is full: "+fullDiskRemedy+" [disk_full]]" {
+				if got := problems(n); got != "[node 1 cannot write to /data, because the disk is full. Free space on that disk or enlarge it. The node then continues by itself [disk_full]]" {
 					t.Errorf("reserve %s, %d free: %s", reserve, free, got)
 				}
 				w.must(w.mem.Remove("/other"))
@@ -154,7 +154,7 @@ func TestLogDirThatWasFullAtTheStartComesBack(t *testing.T) {
 		n := w.start(set...)
 		synctest.Wait()
 		w.faults.Clear()
-		if got := problems(n); !strings.Contains(got, "/more of node 1 is offline, because its disk was full: "+freeSpace+", then restart") {
+		if got := problems(n); !strings.Contains(got, "/more of node 1 is offline, because its disk was full. Free space on that disk or enlarge it, then restart") {
 			t.Errorf("problems: %s", got)
 		}
 		w.close(n)

@@ -191,7 +191,7 @@ func TestPromotionWaitsForClientsAndLosesNothing(t *testing.T) {
 		mirror.awaitCopy(source, "t")
 		mirror.write("t", "here")
 		source.write("t", "late")
-		mirror.awaitProblem("the source has 1 offsets beyond the promotion")
+		mirror.awaitProblem("the source has offsets beyond the promotion (1 in all)")
 		if from := mirror.status().Sync.LateFrom["t"][0]; from != 2 {
 			t.Errorf("the late records begin at offset %d", from)
 		}

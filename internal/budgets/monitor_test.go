@@ -46,8 +46,8 @@ func TestWarnsBeforeItFails(t *testing.T) {
 	w.want("with room")
 	groups.Used = 80 << 20
 	w.want("at 80 %", health.BudgetNearlyFull)
-	const text = `node 1 uses 80.0 MiB of 100.0 MiB of its budget groups; at the limit new groups get COORDINATOR_LOAD_IN_PROGRESS, ` +
-		`and existing groups work up to twice the limit: the largest user is the group "a\nb", with 1.0 MiB: delete unused groups with ` +
+	const text = `node 1 uses 80.0 MiB of 100.0 MiB of its budget groups. At the limit, new groups get COORDINATOR_LOAD_IN_PROGRESS, ` +
+		`and existing groups work up to twice the limit: the largest user is the group "a\nb", with 1.0 MiB. Delete unused groups with ` +
 		`'ottla group delete', lower offsets.retention.minutes and restart the node, or raise ottla.memory.max and restart the node [budget_nearly_full]`
 	if got := w.Findings()[0].String(); got != text {
 		t.Error(got)
@@ -119,16 +119,16 @@ func TestFindingsComeWhileAnOwnerHangs(t *testing.T) {
 
 func TestTallyNamesAProgramThatTakesNewNames(t *testing.T) {
 	for want, names := range map[string][]string{
-		`the group "billing2"`:                   {"billing2", "billing2", "search"},
-		`every group like "job-*"`:               {"job-1", "job-22", "large"},
-		`every group like "sink*-*-*"`:           {"sink1-0-17", "sink1-3-18"},
-		`every group like "spark-*-*-*-*-*.app"`: {"spark-0a1b2c3d-aaaa-4bbb-8ccc-0123456789ab.app", "spark-ffffffff-1111-4222-9333-abcdefabcdef.app"},
+		`the group "billing2"`:                               {"billing2", "billing2", "search"},
+		`every group with a name like "job-*"`:               {"job-1", "job-22", "large"},
+		`every group with a name like "sink*-*-*"`:           {"sink1-0-17", "sink1-3-18"},
+		`every group with a name like "spark-*-*-*-*-*.app"`: {"spark-0a1b2c3d-aaaa-4bbb-8ccc-0123456789ab.app", "spark-ffffffff-1111-4222-9333-abcdefabcdef.app"},
 	} {
 		var tally Tally
 		for _, name := range names {
 			tally.AddAlike("group", name, 1)
 		}
-		if got := tally.Largest(Logins.Row()); got != "the largest user is "+want+", with 2 connections" {
+		if got := tally.Largest(Logins.Row()); !strings.HasPrefix(got, "the largest user is "+want+", with 2 connections") {
 			t.Errorf("%v: %s", names, got)
 		}
 	}

@@ -76,7 +76,7 @@ func (t *Tally) Largest(of Row) string {
 	case u.amount == 0:
 		return ""
 	case u.several:
-		return fmt.Sprintf("the largest users are those of the kind %s with names like %.200q, which together use %s", u.kind, u.pattern, of.Amount(u.amount))
+		return fmt.Sprintf("the largest user is every %s with a name like %.200q, with %s in all", u.kind, u.pattern, of.Amount(u.amount))
 	default:
 		return fmt.Sprintf("the largest user is the %s %.200q, with %s", u.kind, u.name, of.Amount(u.amount))
 	}

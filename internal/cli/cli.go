@@ -218,7 +218,13 @@ func isUsage(err error) bool {
 
 // usageArgs turns a wrong argument count into a usage error.
 func usageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error { return usage(check(cmd, args)) }
+	return func(cmd *cobra.Command, args []string) error {
+		err := check(cmd, args)
+		if err != nil && strings.Contains(err.Error(), "arg(s)") { // Cobra's text counts the arguments, but does not name them
+			return usagef("the number of arguments is wrong (%d). Use: %s", len(args), cmd.UseLine())
+		}
+		return usage(err)
+	}
 }
 
 // UsageArgs is usageArgs for the commands of other packages.

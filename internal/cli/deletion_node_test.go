@@ -59,7 +59,7 @@ topics:
 	const shorter = "cluster: {configs: {log.retention.ms: 1 day}}\n"
 	a.step(plan, shorter, 0, "may delete records inherits will lose about 50 records")
 	a.step(plan, shorter+"topics: [{name: inherits, configs: {retention.ms: unlimited}}]", 0, "^update topic .* may delete records Nothing")
-	a.step(plan+"--prune", shorter+"topics: [{name: own}]", 0, "own will lose about 55 .* inherits will lose about 60 [^:]*: the topic is deleted")
+	a.step(plan+"--prune", shorter+"topics: [{name: own}]", 0, "own will lose about 55 .* inherits will lose about 60 [^:]*: this deletes the topic")
 
 	a.step("copy own short -q", "", 0, `short will lose about 55 records \(55.0 KiB\): .* 7 days`)
 	a.step("copy own small -q", "", 0, "small will lose about 55 records .* retention.bytes")

@@ -125,5 +125,5 @@ func TestRedrive(t *testing.T) {
 	expect("consume jobs --share-group workers -c 2 -f %k:%s:%h,", 0, "^bob:b:own=1,ann:a:own=1,$")
 	expect("group delete ottla-redrive-workers", 0, "")
 	expect("group redrive workers", 0, "2 to copy.*--execute will stop.*--from")
-	expect("group redrive workers --execute", 1, "expired or was deleted.*--from")
+	expect("group redrive workers --execute", 1, "expired, or it was deleted.*--from")
 }

@@ -58,7 +58,7 @@ func TestTopicCommands(t *testing.T) {
 
 const topicScript = `
 !! topic describe ordres
-topic ordres: UNKNOWN_TOPIC_OR_PARTITION: This server does not host this topic-partition.; did you mean orders?
+topic ordres: UNKNOWN_TOPIC_OR_PARTITION: This server does not host this topic-partition; did you mean orders?
 
 !! consume oders -e
 did you mean orders?

@@ -65,7 +65,7 @@ func TestMovingPartitions(t *testing.T) {
 	ottla("broker drained 44", "Broker 44 is not running.* exit 0")
 	ottla("broker drain 44", "Broker 44 is not running.* exit 0")
 	ottla("broker remove 2", "stop it first exit 1")
-	ottla("topic alter t -r 4", "needs 4 brokers.* exit 1")
+	ottla("topic alter t -r 4", "needs a broker for each replica .4..* exit 1")
 	ottla("cluster reassign t:0=2,2", "distinct.* exit 1")
 	ottla("cluster reassign t=2", "not of the form orders:0=1,2,3.* exit 2")
 	ottla("broker add 2 --throttle 60K", `t 0 1 2 10\S+ KiB .* 1 - 3 2 3 2 2 - 0 1 0 1 .* about 2s at 60.0 KiB/s. Nothing was changed`)
@@ -75,7 +75,7 @@ func TestMovingPartitions(t *testing.T) {
 	settled("[2 1][1][1]4")
 	ottla("cluster reassign", `t 0 1 2 .* KiB \d\d?% exit 0`)
 	ottla("cluster health", "1 partition has new replicas from a move.* waiting for broker 2 .* exit 1")
-	ottla("cluster balance", "are moving.* exit 1")
+	ottla("cluster balance", "is still running.* exit 1")
 	ottla("cluster reassign --cancel", "cancelled. exit 0")
 	settled("[1][1][1]0")
 
@@ -89,7 +89,7 @@ func TestMovingPartitions(t *testing.T) {
 	ottla("cluster reassign --wait --throttle 1G", "have moved. exit 0")
 	settled("[1][3][1]0")
 	ottla("cluster balance", "Nothing to move. exit 0") // broker 2 is cordoned
-	ottla("topic alter t -r 3", "needs 3 brokers.* broker 2 is cordoned until .ottla broker add 2 --execute. exit 1")
+	ottla("topic alter t -r 3", "needs a broker for each replica .3..* broker 2 is cordoned until .ottla broker add 2 --execute. exit 1")
 	ottla("broker add 2 --execute", "have moved. exit 0")
 	settled("[2][3][1]0")
 	ottla("topic alter t -r 3 --execute", "have moved. exit 0")

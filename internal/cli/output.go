@@ -43,7 +43,7 @@ func (i *items) check(name string, p *client.Problem) {
 		return
 	}
 	i.failed++
-	i.app.Notef("ottla: %s: %s%s", name, p, client.Suggestion(name, p, i.names))
+	i.app.Notef("ottla: %s: %s", name, client.WithSuggestion(name, p, i.names))
 }
 
 // result returns the command's error: errItems if any item failed.

@@ -127,7 +127,7 @@ func (t affectedTopic) deletion(find func(p Partition, leader int32) (storedPart
 func (t affectedTopic) oldestLost(s storedPartition) (lost int64, cause string) {
 	records := s.end - s.start
 	if t.deleted {
-		return records, "the topic is deleted"
+		return records, "this deletes the topic"
 	}
 	lost, cause = clamp(s.firstYoung-s.start, 0, records), tooOld(t.maxAge)
 	if n := recordsBeyond(t.maxBytes, records, s.bytesOf(records)); n > lost {

@@ -46,6 +46,9 @@ func explainKafka(err error) string {
 	if large, ok := errors.AsType[*kgo.ErrDecompressTooLarge](err); ok {
 		return fmt.Sprintf("%s [%d]: the batch at offset %d is too large after decompression. Read it with another client, or continue at offset %d", large.Topic, large.Partition, large.Offset, large.NextOffset)
 	}
+	if reason, ok := strings.CutPrefix(text, kerr.SaslAuthenticationFailed.Error()+": "); ok {
+		return kerr.SaslAuthenticationFailed.Message + ": " + reason
+	}
 	badSize := strings.HasPrefix(text, "invalid large response size") || strings.HasPrefix(text, "invalid negative response size")
 	switch {
 	case badSize && strings.Contains(text, "tls alert"):
@@ -64,6 +67,8 @@ func explainKafka(err error) string {
 		return "no connection to a broker: " + networkCause(err) + " (ottla doctor checks the advertised addresses)"
 	case text == kerr.TopicAuthorizationFailed.Error(), text == kerr.GroupAuthorizationFailed.Error():
 		return text + " (ask an administrator for the right: ottla acl explain shows which ACL decides)"
+	case strings.HasPrefix(text, "producer ID has a fatal") && errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
+		return kerr.TransactionalIDAuthorizationFailed.Message + ": you may not use this transactional id. Ask an administrator for the right to write to it"
 	case text == kgo.ErrRecordTimeout.Error(), text == kgo.ErrRecordRetries.Error():
 		return "no broker took the record in time (ottla cluster health says what the cluster lacks)"
 	}

@@ -89,7 +89,7 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*health.Cluster, error) {
 		c.KafkaBrokers, err = kafkaBrokers(ctx, cl, from, answering)
 	}
 	if err != nil {
-		return nil, c.Answers.Despite(fmt.Errorf("the leader of the quorum cannot be asked: %w", err))
+		return nil, c.Answers.Despite(fmt.Errorf("the leader of the quorum cannot be asked: %w. Check that a majority of the voters is running", err))
 	}
 	id, found := meta.ControllerID, meta.ControllerID >= 0
 	if c.Quorum != nil {

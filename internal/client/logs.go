@@ -29,7 +29,7 @@ func TopicMetadata(ctx context.Context, cl *kgo.Client, topic string) (t kmsg.Me
 	if p == nil {
 		return t, nil
 	}
-	err = fmt.Errorf("topic %s: %w%s", topic, p.Err(), Suggestion("topic "+topic, p, TopicNames(ctx, cl)))
+	err = fmt.Errorf("topic %s: %w", topic, WithSuggestion("topic "+topic, p, TopicNames(ctx, cl)).Err())
 	if t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
 		return t, err
 	}

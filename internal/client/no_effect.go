@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -126,7 +125,7 @@ func MissingGroupNotes(ctx context.Context, cl *kgo.Client, names []string) (not
 	}
 	for _, name := range names {
 		if _, exists := listed[name]; !exists {
-			hint := Suggestion("group "+name, &Problem{Code: kerr.GroupIDNotFound.Message}, listed.Groups)
+			hint := suggestion(name, listed.Groups())
 			notes = append(notes, fmt.Sprintf("group %s does not exist yet, so the configs apply once it does%s", name, hint))
 		}
 	}

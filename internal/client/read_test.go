@@ -122,7 +122,7 @@ func TestAPartitionWithoutALeaderHidesNoOther(t *testing.T) {
 		r.Write(r.Kafka, "t", 1, "b=2")
 		r.Net.Isolate("n3")
 		clienttest.Elapse(time.Minute)
-		names := func(err error) bool { return strings.Contains(fmt.Sprint(err), "partition t:1,") }
+		names := func(err error) bool { return strings.Contains(fmt.Sprint(err), "partition t:1 has no leader") }
 		s := client.Selection{Topics: []string{"t"}, Span: everything}
 		if _, err := client.PlanRead(r.Context(), r.NewClient(), s); !names(err) {
 			r.Errorf("a plan of all: %v", err)

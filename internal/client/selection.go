@@ -123,7 +123,7 @@ func FindTopics(ctx context.Context, cl *kgo.Client, names []string, regex bool)
 	for _, t := range topics.Sorted() {
 		if t.Err != nil {
 			p := NewProblem(t.Err, "")
-			return nil, fmt.Errorf("topic %s: %s%s", t.Topic, p, Suggestion("topic "+t.Topic, p, TopicNames(ctx, cl)))
+			return nil, fmt.Errorf("topic %s: %s", t.Topic, WithSuggestion("topic "+t.Topic, p, TopicNames(ctx, cl)))
 		}
 	}
 	return topics, nil

@@ -13,13 +13,22 @@ import (
 	"ottla/internal/textfile"
 )
 
-// Suggestion returns a hint for an item that does not exist, such as "topic ordres".
-func Suggestion(item string, p *Problem, names func() []string) string {
+// WithSuggestion adds the nearest name to the problem of an item that does not exist, such as "topic ordres".
+func WithSuggestion(item string, p *Problem, names func() []string) *Problem {
 	if names == nil || p.Code != kerr.UnknownTopicOrPartition.Message && p.Code != kerr.GroupIDNotFound.Message {
-		return ""
+		return p
 	}
 	_, name, _ := strings.Cut(item, " ")
-	if near := textfile.Nearest(name, names()); near != "" {
+	hinted := *p
+	if hint := suggestion(name, names()); hint != "" {
+		hinted.Message = strings.TrimSuffix(p.Message, ".") + hint
+	}
+	return &hinted
+}
+
+// suggestion returns the end of a sentence that offers the nearest name. It is empty if no name is near.
+func suggestion(name string, names []string) string {
+	if near := textfile.Nearest(name, names); near != "" {
 		return fmt.Sprintf("; did you mean %s?", near)
 	}
 	return ""

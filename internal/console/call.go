@@ -64,7 +64,7 @@ func (c *call) checkTopic(name string, p *client.Problem) bool {
 // checkAmong is check with a suggestion from names for an item that does not exist.
 func (c *call) checkAmong(item string, p *client.Problem, names func() []string) bool {
 	if p != nil {
-		c.failures = append(c.failures, fmt.Errorf("%s: %s%s", item, p, client.Suggestion(item, p, names)))
+		c.failures = append(c.failures, fmt.Errorf("%s: %s", item, client.WithSuggestion(item, p, names)))
 	}
 	return p == nil
 }

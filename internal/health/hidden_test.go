@@ -43,3 +43,13 @@ func TestReportNamesMovesAndCordons(t *testing.T) {
 		}
 	}
 }
+
+func TestReportSaysWhereWritesFail(t *testing.T) {
+	partitions := []Partition{{Leader: 1, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}}, {Leader: 1, Replicas: []int32{1, 2, 3}, ISR: []int32{1}}}
+	for minISR, want := range map[int]string{1: "(t) [replicas_out_of_sync]", 2: "acks=all fail in 1 of them", 3: "acks=all fail in 2 of them"} {
+		c := Cluster{Brokers: []int32{1, 2, 3}, Topics: []Topic{{Name: "t", MinISR: minISR, Partitions: partitions}}}
+		if got := fmt.Sprint(c.Check(AnyNode).Problems); !strings.Contains(got, want) {
+			t.Errorf("min.insync.replicas=%d: %s, want %s", minISR, got, want)
+		}
+	}
+}

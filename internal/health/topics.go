@@ -73,12 +73,17 @@ type tally struct {
 	partitions int
 	topics     []string
 	awaited    []int32
+	// refusing counts the partitions that have a leader, but fewer replicas in sync than min.insync.replicas.
+	refusing int
 }
 
-func (t *tally) add(topic string, p *Partition, inSync []int32, runs map[int32]bool) {
+func (t *tally) add(topic *Topic, p *Partition, inSync []int32, runs map[int32]bool) {
 	t.partitions++
-	if len(t.topics) == 0 || t.topics[len(t.topics)-1] != topic {
-		t.topics = append(t.topics, topic)
+	if len(t.topics) == 0 || t.topics[len(t.topics)-1] != topic.Name {
+		t.topics = append(t.topics, topic.Name)
+	}
+	if p.Leader >= 0 && len(inSync) < min(topic.MinISR, len(p.Replicas)) {
+		t.refusing++
 	}
 	for _, id := range p.Replicas {
 		if p.awaits(id, inSync, runs[id]) && !slices.Contains(t.awaited, id) {
@@ -109,6 +114,9 @@ func (t *tally) report(r *Report, c condition) {
 	if len(t.awaited) > 0 {
 		f.Message += ", waiting for " + Nodes("broker", t.awaited)
 	}
+	if t.refusing > 0 {
+		f.Detail = fmt.Sprintf("writes with acks=all fail in %d of them, because of min.insync.replicas", t.refusing)
+	}
 	r.Problems = append(r.Problems, f)
 }
 
@@ -129,10 +137,10 @@ func (c *Cluster) checkTopics(r *Report, node int32) {
 			p := &t.Partitions[i]
 			inSync = slices.DeleteFunc(append(inSync[:0], p.ISR...), func(id int32) bool { return !runs[id] })
 			if found := t.condition(p, inSync, node); found != unaffected {
-				tallies[found].add(t.Name, p, inSync, runs)
+				tallies[found].add(&t, p, inSync, runs)
 			}
 			if t.Internal && len(p.Replicas) < safeReplicas && len(c.Brokers) >= safeReplicas {
-				tallies[fewInternalReplicas].add(t.Name, p, inSync, runs)
+				tallies[fewInternalReplicas].add(&t, p, inSync, runs)
 			}
 		}
 	}

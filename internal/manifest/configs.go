@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -53,7 +54,7 @@ func readConfigs(ctx context.Context, o Options, kind kmsg.ConfigResourceType, n
 		}
 		for _, d := range described {
 			if d.Error != nil && d.Error.Code != "UNKNOWN_TOPIC_OR_PARTITION" { // a broker that is behind
-				return nil, fmt.Errorf("the configs of %q: %s", d.Name, d.Error)
+				return nil, fmt.Errorf("the configs of %s cannot be read: %s", cmp.Or(d.Name, "the cluster"), d.Error)
 			}
 			all[d.Name] = resource{kind, d.Name, d.Configs}
 		}

@@ -254,7 +254,7 @@ func (p *planner) grow(part *partition, replicas int) error {
 			if err := p.lackOfRoom(part); err != nil {
 				return err
 			}
-			return fmt.Errorf("%s [%d] needs %d brokers, and only %d can have it%s", part.Topic, part.Index, replicas, len(part.on), p.cordons(part))
+			return fmt.Errorf("%s [%d] needs a broker for each replica (%d), but only %d can take one%s", part.Topic, part.Index, replicas, len(part.on), p.cordons(part))
 		}
 		part.add(b)
 	}

@@ -116,7 +116,7 @@ func TestOfflineBroker(t *testing.T) {
 	for _, c := range [][2]string{
 		{fmt.Sprint(c.Balance()), "[]"},
 		{fmt.Sprint(c.Drain(9)), "[{{a 0 [2 1] {0 0 false}} [9 1]} {{b 0 [1 2] {0 0 false}} [1 9]}] <nil>"},
-		{fmt.Sprint(c.Drain(9, 2)), "[] a [0] needs 2 brokers, and only 1 can have it"},
+		{fmt.Sprint(c.Drain(9, 2)), "[] a [0] needs a broker for each replica (2), but only 1 can take one"},
 		{fmt.Sprint(c.Resize(1, "a")), "[{{a 0 [1] {0 0 false}} [9 1]}] <nil>"},
 	} {
 		if c[0] != c[1] {

@@ -143,7 +143,8 @@ func (u *Usage) check(kind, name string, limit float64) error {
 	if limit == 0 || float64(u.Bytes) < limit*float64(u.Led)/float64(u.Partitions) {
 		return nil
 	}
-	return protocol.Errorf(protocol.PolicyViolation, "%s %s has reached its storage quota (%s=%.0f): this broker leads %d of its %d partitions, and they hold %d bytes.",
+	return protocol.Errorf(protocol.PolicyViolation, "%s %s has reached its storage quota (%s=%.0f). "+
+		"Its partitions that this broker leads (%d of %d) hold %d bytes. Delete records, or raise the quota.",
 		kind, name, StorageKey, limit, u.Led, u.Partitions, u.Bytes)
 }
 

@@ -92,7 +92,7 @@ func (o *orders) writeBesideAnEngine() *target.Broker {
 		total := 0
 		for line := range strings.Lines(writer.Log()) {
 			rows := 0
-			fmt.Sscanf(line, "committed %d rows", &rows)
+			fmt.Sscanf(line, "committed %d row", &rows)
 			total += rows
 		}
 		return total >= produced

@@ -59,7 +59,7 @@ func TestRewrittenLogIsNoticedWithoutTheLastRecord(t *testing.T) {
 	r.produceKey("unread", 3)
 	r.produceKey("b", 4)
 	r.compactAway("b", 1)
-	r.stops("after a restore")
+	r.stops("After a restore")
 }
 
 // The run must not wait for the open one. The aborted record has no row, and must not look like a rewritten log.

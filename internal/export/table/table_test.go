@@ -203,7 +203,7 @@ func TestReturningOffsetsStopTheWriter(t *testing.T) {
 	r.catalog.Change(func(t *iceberg.Table) {
 		t.Properties[stateKey] = strings.Replace(right, `"checksum":`, `"checksum":1,"was":`, 1)
 	})
-	r.stops("after a restore")
+	r.stops("After a restore")
 	r.catalog.Change(func(t *iceberg.Table) {
 		t.Properties[stateKey] = strings.Replace(right, `"cluster_id":"`, `"cluster_id":"x`, 1)
 	})

@@ -126,7 +126,7 @@ func TestStorageCheckProblems(t *testing.T) {
 // A missing or locked folder is an error, because it says nothing about the
 // data. An empty folder can be served.
 func TestStorageCheckCalls(t *testing.T) {
-	if code, _, errs := call(t, cli.Streams{}, "storage", "check"); code != cli.ExitUsage || !strings.Contains(errs, "requires at least 1 arg") {
+	if code, _, errs := call(t, cli.Streams{}, "storage", "check"); code != cli.ExitUsage || !strings.Contains(errs, "number of arguments is wrong") {
 		t.Errorf("without a dir: exit %d, %q", code, errs)
 	}
 	if code, out, errs := call(t, cli.Streams{}, "storage", "check", "/nothing/here"); code != cli.ExitFailed || out != "" || !strings.Contains(errs, "/nothing/here") {

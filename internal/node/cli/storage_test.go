@@ -164,8 +164,8 @@ func TestStorageUsage(t *testing.T) {
 		code int
 		says string
 	}{
-		{"storage verify", cli.ExitUsage, "requires at least 1 arg"},
-		{"storage dump", cli.ExitUsage, "requires at least 1 arg"},
+		{"storage verify", cli.ExitUsage, "number of arguments is wrong"},
+		{"storage dump", cli.ExitUsage, "number of arguments is wrong"},
 		{"storage verify x --limit 0", cli.ExitUsage, "--limit 0: must be at least 1"},
 		{"storage dump something.txt", cli.ExitUsage, "unknown kind of file: something.txt"},
 		{"storage dump " + missing + "/00000000000000000000.log", cli.ExitFailed, "00000000000000000000.log: no such file"},
