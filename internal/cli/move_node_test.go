@@ -76,23 +76,23 @@ func TestMovingPartitions(t *testing.T) {
 	ottla("cluster reassign", `t 0 1 2 .* KiB \d\d?% exit 0`)
 	ottla("cluster health", "1 partition has new replicas from a move.* waiting for broker 2 .* exit 1")
 	ottla("cluster balance", "is still running.* exit 1")
-	ottla("cluster reassign --cancel", "cancelled. exit 0")
+	ottla("cluster reassign --cancel", "Cancelled 1 move. exit 0")
 	settled("[1][1][1]0")
 
 	file = ottla("cluster balance --format json", "exit 0")
-	ottla("cluster reassign --file plan --execute --throttle 1G", "have moved. exit 0")
+	ottla("cluster reassign --file plan --execute --throttle 1G", "Moved \\d+ partitions?. exit 0")
 	settled("[2][3][1]0")
 	ottla("cluster balance", "Nothing to move. exit 0")
 
 	ottla("broker drain 2 --execute --no-wait --throttle 1", "exit 0")
 	settled("[1 2][3][1]4")
-	ottla("cluster reassign --wait --throttle 1G", "have moved. exit 0")
+	ottla("cluster reassign --wait --throttle 1G", "Moved \\d+ partitions?. exit 0")
 	settled("[1][3][1]0")
 	ottla("cluster balance", "Nothing to move. exit 0") // broker 2 is cordoned
 	ottla("topic alter t -r 3", "needs a broker for each replica .3..* broker 2 is cordoned until .ottla broker add 2 --execute. exit 1")
-	ottla("broker add 2 --execute", "have moved. exit 0")
+	ottla("broker add 2 --execute", "Moved \\d+ partitions?. exit 0")
 	settled("[2][3][1]0")
-	ottla("topic alter t -r 3 --execute", "have moved. exit 0")
+	ottla("topic alter t -r 3 --execute", "Moved \\d+ partitions?. exit 0")
 	settled("[2 1 3][3 2 1][1 2 3]0")
 	if ottla("consume t -c 100", "exit 0") != records {
 		t.Error("the records have changed")

@@ -87,7 +87,7 @@ func TestKerberosOfCommands(t *testing.T) {
 		"sasl.kerberos.keytab=/keytab|sasl.kerberos.principal=alice":                        "not of the form NAME@REALM",
 		"sasl.mechanism=GSSAPI|sasl.username=a|sasl.password=b":                             "and no password",
 		"sasl.kerberos.service.name=kafka|KRB5CCNAME=FILE:/cache":                           "the ticket cache /cache: ",
-		module + "useTicketCache=true;|KRB5CCNAME=KEYRING:persistent:1":                     "set KRB5CCNAME=FILE:PATH",
+		module + "useTicketCache=true;|KRB5CCNAME=KEYRING:persistent:1":                     "Set KRB5CCNAME=FILE:PATH",
 		alice + " serviceName=a;|sasl.kerberos.service.name=b":                              "remove one",
 	} {
 		values := map[string]string{"security.protocol": "SASL_PLAINTEXT"}

@@ -122,7 +122,7 @@ func TestJoinedTokensAreCheckedAsStrictly(t *testing.T) {
 		"joined":               {id: Claims{}, userinfo: red, want: ann + inRed},
 		"audience":             {set: "sasl.oauthbearer.expected.audience=kafka", id: Claims{}, want: `audience "cli" is not`},
 		"issuer":               {set: "sasl.oauthbearer.expected.issuer=https://other.test", id: Claims{}, want: "expected.issuer"},
-		"expired":              {id: Claims{"exp": 1}, want: "has expired"},
+		"expired":              {id: Claims{"exp": 1}, want: "ago by the node's clock"},
 		"unlisted client":      {id: Claims{"azp": "shop"}, want: config.SSOOtherClients},
 		"no ID token":          {id: Claims{"aud": "kafka", "azp": "cli"}, want: "no ID token"},
 		"another's userinfo":   {id: Claims{"sub": "bob"}, want: "another person"},
