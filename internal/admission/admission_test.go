@@ -17,16 +17,19 @@ func TestGraceFollowsTheClients(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	want := func(what string, length time.Duration) {
 		t.Helper()
-		if got := g.Length(now); got != length {
+		if got := g.Length(now, false); got != length {
 			t.Errorf("%s: %v, want %v", what, got, length)
 		}
 	}
 	g.Passed(time.Hour)
 	want("while no connection is closed", UsualGrace)
 	for range 3 * places {
-		g.Closed(now, places)
+		g.Closed(now, false, places)
 	}
 	want("in a flood", minGrace)
+	if got := g.Length(now, true); got != UsualGrace {
+		t.Errorf("silent connections have left %v for a login", got)
+	}
 	g.Passed(2 * time.Second)
 	g.Passed(time.Millisecond)
 	want("after a slow client", 4*time.Second)

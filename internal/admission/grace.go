@@ -11,11 +11,26 @@ import "time"
 //  2. Each client that gets through extends it to twice the time that this client has needed.
 //  3. A few connections are exempt. So some clients get through however slow they are, and step 2 happens.
 //
+// Clients that have begun their login have a period of their own. So a flood of connections that
+// send nothing does not shorten the time for a login.
+//
 // The zero value is ready for use. Its owner guards it with a lock.
 type Grace struct {
+	silent, begun period
+	exempt        int
+}
+
+// period is the grace period of one kind of connections.
+type period struct {
 	length     time.Duration
 	lastClosed time.Time
-	exempt     int
+}
+
+func (g *Grace) period(begun bool) *period {
+	if begun {
+		return &g.begun
+	}
+	return &g.silent
 }
 
 const (
@@ -29,23 +44,27 @@ const (
 	Recheck = minGrace / 5
 )
 
-// Length returns the grace period.
-func (g *Grace) Length(now time.Time) time.Duration {
-	if now.Sub(g.lastClosed).Abs() >= forgetGrace {
+// Length returns the grace period. begun is true for a client that has sent a valid ClientHello or request.
+func (g *Grace) Length(now time.Time, begun bool) time.Duration {
+	p := g.period(begun)
+	if now.Sub(p.lastClosed).Abs() >= forgetGrace {
 		return UsualGrace
 	}
-	return g.length
+	return p.length
 }
 
 // Closed counts a connection that was closed to make room. When that has happened to
 // all places of the listener, the grace period has fallen to about a seventh.
-func (g *Grace) Closed(now time.Time, places int) {
-	length := g.Length(now)
-	g.length, g.lastClosed = max(length-2*length/time.Duration(places), minGrace), now
+func (g *Grace) Closed(now time.Time, begun bool, places int) {
+	length := g.Length(now, begun)
+	*g.period(begun) = period{max(length-2*length/time.Duration(places), minGrace), now}
 }
 
 // Passed counts a client that has got through, and has kept the listener waiting for so long.
-func (g *Grace) Passed(waited time.Duration) { g.length = max(g.length, min(2*waited, maxGrace)) }
+func (g *Grace) Passed(waited time.Duration) {
+	needed := min(2*waited, maxGrace)
+	g.silent.length, g.begun.length = max(g.silent.length, needed), max(g.begun.length, needed)
+}
 
 // Exempt reports whether a new connection is exempt from being closed. If so, the caller must
 // call EndExemption when that connection has got through or has ended.

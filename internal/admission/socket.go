@@ -88,6 +88,16 @@ func (s *Socket) Delay() time.Duration {
 	return s.delay + s.queue.now().Sub(s.busySince).Abs()
 }
 
+// Answered reports whether the node has answered the client's first message. It is false for a nil Socket.
+func (s *Socket) Answered() bool {
+	if s == nil {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.answered
+}
+
 func (s *Socket) awaitProcessor() error {
 	s.mu.Lock()
 	s.busySince = s.queue.now()

@@ -51,6 +51,9 @@ func (own *connection) waitedForClient(now time.Time) time.Duration {
 	return now.Sub(own.since).Abs() - own.belowTLS.Delay()
 }
 
+// begun is true once the client has sent a valid ClientHello or request.
+func (own *connection) begun() bool { return !own.isNew || own.belowTLS.Answered() }
+
 // ownConnection is the context key of a request's *connection.
 type ownConnection struct{}
 
@@ -92,12 +95,12 @@ func (cs *connections) makeRoom() bool {
 		return true
 	}
 	now := cs.now()
-	c, waited := cs.quietest(now)
-	if waited < cs.grace.Length(now) {
+	c := cs.mostOverdue(now)
+	if c == nil {
 		return false
 	}
-	if !cs.all[c].idle {
-		cs.grace.Closed(now, cs.limit-cs.working)
+	if own := cs.all[c]; !own.idle {
+		cs.grace.Closed(now, own.begun(), cs.limit-cs.working)
 		cs.refusals++ // its client may only be slow
 	}
 	delete(cs.all, c)
@@ -108,14 +111,16 @@ func (cs *connections) makeRoom() bool {
 	return true
 }
 
-// quietest returns the connection that has waited longest for its client, of those that may be evicted.
-func (cs *connections) quietest(now time.Time) (c net.Conn, longest time.Duration) {
+// mostOverdue returns the connection that is furthest beyond its grace period, or nil if none may be evicted.
+func (cs *connections) mostOverdue(now time.Time) (c net.Conn) {
+	var most time.Duration
 	for candidate, own := range cs.all {
-		if waited := own.waitedForClient(now); !own.working && !own.exempt && waited > longest {
-			c, longest = candidate, waited
+		overdue := own.waitedForClient(now) - cs.grace.Length(now, own.begun())
+		if !own.working && !own.exempt && overdue >= most {
+			c, most = candidate, overdue
 		}
 	}
-	return c, longest
+	return c
 }
 
 // changed follows http.Server's ConnState.

@@ -74,6 +74,7 @@ type conn struct {
 	listed    place             // guarded by listener.unauthenticated
 	loginBy   atomic.Int64      // the loginRound by which a login must end; 0: none
 	belowTLS  *admission.Socket // nil without TLS
+	begun     atomic.Bool       // it has sent a request of a SASL login
 	// fingerprint of the current request in server.expected; 0: none.
 	fingerprint uint32
 	meter       meter.Meter       // meter of the current response

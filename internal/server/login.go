@@ -43,6 +43,9 @@ const minRenewal = time.Second
 // request, the handler gets it.
 func (c *conn) authenticate(r *api.Request) (taken bool, err error) {
 	l, key := c.login, r.Header.Key
+	if c.principal == "" {
+		c.begun.Store(true)
+	}
 	switch {
 	case l.exchange != nil:
 		return true, c.continueLogin(r)

@@ -106,3 +106,23 @@ func TestFloodDoesNotKeepOutAClient(t *testing.T) {
 		})
 	}
 }
+
+// The client needs a second between two steps of its login, as for SCRAM on a busy host.
+func TestSilentConnectionsLeaveTimeForALogin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newSecureTest(t, "SASL_PLAINTEXT")
+		x.options.Config.Network.MaxConnections = 400
+		flood := func() {
+			for range 2000 {
+				x.connect()
+			}
+		}
+		flood()
+		c := x.connect()
+		c.say("hello:PLAIN")
+		flood() // takes about a second
+		if got := c.say("auth:/a/p"); got != "60000ms" {
+			t.Error(got)
+		}
+	})
+}

@@ -112,19 +112,19 @@ func (s *unauthenticatedConns) hasQuarter(origin netip.Addr, limit int) bool {
 
 // makeRoom closes the oldest connection whose grace period is over, and reports whether there was one.
 func (s *unauthenticatedConns) makeRoom(now time.Time, limit int) bool {
-	candidates, grace := &s.conns, s.grace.Length(now)
+	candidates, shortest := &s.conns, min(s.grace.Length(now, false), s.grace.Length(now, true))
 	if s.hasQuarter(s.flooding, limit) {
 		candidates = s.byOrigin[s.flooding]
 	}
 	for e := candidates.Front(); e != nil; e = e.Next() {
 		c := e.Value.(*conn)
-		if now.Sub(c.listed.since).Abs() < grace {
+		if now.Sub(c.listed.since).Abs() < shortest {
 			break // the others are younger
 		}
-		if c.waitedForClient(now) >= grace {
+		if begun := c.begun.Load() || c.belowTLS.Answered(); c.waitedForClient(now) >= s.grace.Length(now, begun) {
 			s.unlink(c)
 			s.closed++
-			s.grace.Closed(now, limit)
+			s.grace.Closed(now, begun, limit)
 			c.kill(crowding("too many connections have not logged in"))
 			return true
 		}
