@@ -37,6 +37,9 @@ const (
 	// longWait is far below the 10 s after which the least patient Kafka clients give up a connection.
 	longWait = 2 * time.Second
 	keepLate = time.Minute
+	// Health fails while clients keep giving up: so many have, and the last one so recently. A few
+	// give up at every slow start, because they connect before the node accepts connections.
+	manyAbandoned, stillAbandoning = 10, 15 * time.Second
 )
 
 // NewHandshakes returns an empty queue. Only the differences of now count.
@@ -86,6 +89,6 @@ func (h *Handshakes) Warnings(node int32, listener string) []health.Finding {
 		Detail: fmt.Sprintf("handshakes that waited for more than %[3]v in the last %[1]v: %[2]d; given up by their clients: %[4]d",
 			max(now.Sub(h.lateSince).Abs().Round(time.Second), time.Second), h.late, longWait, h.abandoned),
 		Remedy:        "if this continues, let the clients keep their connections, give the node more CPU, or use a certificate with an ECDSA key",
-		RefusesWrites: h.abandoned > 0,
+		RefusesWrites: h.abandoned >= manyAbandoned && now.Sub(h.lastAbandoned).Abs() < stillAbandoning,
 	}}
 }

@@ -53,7 +53,16 @@ func TestNoHandshakeBeginsForAClientThatLeaves(t *testing.T) {
 			t.Errorf("step %d: %v", i, err)
 		}
 	}
-	if w := h.Warnings(1, "SSL"); len(w) != 1 || !w[0].RefusesWrites {
-		t.Errorf("%+v", w)
+	wantProblem := func(when string, want bool) {
+		if w := h.Warnings(1, "SSL"); len(w) != 1 || w[0].RefusesWrites != want {
+			t.Errorf("%s: %+v", when, w)
+		}
 	}
+	wantProblem("after one client has given up", false)
+	for range manyAbandoned {
+		begin(time.Minute, true)
+	}
+	wantProblem("while clients give up", true)
+	now = now.Add(stillAbandoning)
+	wantProblem("afterwards", false)
 }
