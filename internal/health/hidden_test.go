@@ -53,3 +53,14 @@ func TestReportSaysWhereWritesFail(t *testing.T) {
 		}
 	}
 }
+
+func TestDamageIsAProblemButAllowsARestart(t *testing.T) {
+	damaged := &NodeStatus{Warnings: []Finding{{Code: RecordsDamaged, Node: new(int32(1)), Message: "records are damaged"}}}
+	c := Cluster{Brokers: []int32{1}, Answers: Answers{1: {Status: damaged}}}
+	if r := c.Check(AnyNode); r.Err() == nil {
+		t.Errorf("the cluster is healthy: %v", r)
+	}
+	if r := c.Check(1); r.Err() != nil {
+		t.Errorf("the node may not stop: %v", r)
+	}
+}

@@ -104,7 +104,7 @@ func (c *Cluster) describeNode(id int32, p progress, findings []Finding) Node {
 		if f.node() != id {
 			continue
 		}
-		refuses = refuses || f.RefusesWrites
+		refuses = refuses || f.RefusesWrites || f.Code == RecordsDamaged
 		if !slices.Contains(n.Codes, f.Code) {
 			n.Codes = append(n.Codes, f.Code)
 		}

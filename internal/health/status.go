@@ -127,7 +127,8 @@ func (f Finding) repeats(other Finding) bool {
 
 func (r *Report) addStatus(sum *NodeStatus, node int32) {
 	for _, w := range sum.Warnings {
-		r.add(w, (w.RefusesWrites || w.Code == MirrorCutOld) && node == AnyNode || w.Code == CertificatesDiffer && w.node() != node)
+		unhealthy := w.RefusesWrites || w.Code == MirrorCutOld || w.Code == RecordsDamaged
+		r.add(w, unhealthy && node == AnyNode || w.Code == CertificatesDiffer && w.node() != node)
 	}
 	if sum.Configured {
 		r.Bucket = &Bucket{Configured: true, BucketUse: sum.BucketUse, Backup: sum.Backup, Points: sum.Points}
