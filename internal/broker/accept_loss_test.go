@@ -1,11 +1,15 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 const acceptLoss = "ottla.repair.accept.loss=true"
@@ -65,4 +69,36 @@ func TestLeaderGivesUpOnlyWhatNoReplicaHas(t *testing.T) {
 		r.awaitValues(1, "first", "third", "fourth")
 		r.awaitValues(2, "first", "third", "fourth")
 	}, acceptLoss)
+}
+
+// Only the first start notices that the last records are missing, and begins a new segment after them.
+func TestMissingLastRecordsAreGivenUpAfterAnotherStart(t *testing.T) {
+	t.Parallel()
+	for policy, want := range map[string][]string{"delete": {"first", "second"}, "compact": {"second"}} {
+		onReplicas(t, []int32{1}, func(t *testing.T, r *replicaSet) {
+			r.write("first")
+			r.write("second")
+			size := r.on(1).Log().Size()
+			r.write("third")
+			r.configure(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", policy)
+			r.stop(1)
+			w := r.world(1)
+			f, err := w.mem.OpenFile("/data/t-0/00000000000000000000.log", os.O_RDWR, 0)
+			w.must(err)
+			w.must(errors.Join(f.Truncate(size), f.Close()))
+			if policy == "compact" { // there, only other damage starts a repair
+				r.rot(1, "t-0", "first")
+			}
+			r.start(1)
+			r.awaitISR(1)
+			r.stop(1)
+			r.own[1] = append(r.own[1], acceptLoss)
+			r.start(1)
+			r.await("the repair with "+policy, func() bool { return r.nodes[1].metrics.Replication.Repairs.Load() == 1 })
+			r.awaitValues(1, want...)
+			if found, lost := fmt.Sprint(r.nodes[1].findings()), 3-len(want); !strings.Contains(found, fmt.Sprint("since its start: ", lost, ",")) {
+				t.Errorf("%s: %s", policy, found)
+			}
+		}, "min.insync.replicas=1", "log.cleaner.enable=false")
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sort"
 	"sync"
@@ -20,10 +21,16 @@ type acceptedLoss struct {
 	// allRead is true when all logs have been searched for damage.
 	allRead bool
 	offsets map[string]int64 // the number of offsets given up, by topic
+	// inDoubt counts the transactions that were open where a range was given up.
+	inDoubt int
 }
 
-// offsetRange is the range [from, to) of offsets.
-type offsetRange struct{ from, to int64 }
+// lostRange is the range [from, to) of offsets.
+type lostRange struct {
+	from, to int64
+	// inDoubt has the first offsets of the transactions whose markers may have been in the range.
+	inDoubt []int64
+}
 
 // errMayHaveRecords marks a fetch that failed without the other replica saying that it lacks the
 // records.
@@ -53,12 +60,12 @@ func (c *copier) mayGiveUp(err error) bool {
 	return c.acceptsLoss() && !errors.Is(err, errMayHaveRecords)
 }
 
-// giveUp fills the damaged range at the end of the copy with an empty batch, up to the first offset
-// that another replica has.
-func (c *copier) giveUp(f *storage.Future) error {
+// giveUp fills the offsets from the end of the copy to end with an empty batch, or only to the first
+// offset that another replica has.
+func (c *copier) giveUp(f *storage.Future, end int64) error {
 	from := f.EndOffset()
-	to, known := f.DamageEnd()
-	if !known {
+	to := min(end, from+math.MaxInt32/2) // a batch and its segment count offsets in 31 bits
+	if to <= from {
 		return errors.New("the extent of the damage is not known, so no records are given up; use 'ottla topic trim'")
 	}
 	var failure error
@@ -74,7 +81,7 @@ func (c *copier) giveUp(f *storage.Future) error {
 	}
 	to = from + 1 + int64(lacking)
 	// The copy may have begun again since it gave up a range.
-	c.givenUp = append(slices.DeleteFunc(c.givenUp, func(r offsetRange) bool { return r.to > from }), offsetRange{from, to})
+	c.givenUp = append(slices.DeleteFunc(c.givenUp, func(r lostRange) bool { return r.to > from }), lostRange{from, to, f.OpenTransactions()})
 	return f.GiveUp(to)
 }
 
@@ -89,6 +96,11 @@ func (c *copier) logRepair(offset int64) {
 	defer s.loss.mu.Unlock()
 	for _, r := range c.givenUp {
 		s.o.Log.Error("gave up records that no replica has", "topic", tp.Topic, "partition", tp.Partition, "first offset", r.from, "last offset", r.to-1)
+		if len(r.inDoubt) > 0 {
+			s.o.Log.Error("transactions may have lost their marker, and then share the outcome of their producer's next transaction",
+				"topic", tp.Topic, "partition", tp.Partition, "their first offsets", r.inDoubt, "first lost offset", r.from)
+			s.loss.inDoubt += len(r.inDoubt)
+		}
 		s.loss.offsets[tp.Topic] += r.to - r.from
 	}
 }
@@ -111,6 +123,9 @@ func (s *Service) Warnings() []health.Finding {
 		Topics:  slices.Sorted(maps.Keys(s.loss.offsets)),
 		Detail:  fmt.Sprintf("offsets given up since its start: %d, which its log lists", offsets),
 		Remedy:  "restart it without ottla.repair.accept.loss",
+	}
+	if s.loss.inDoubt > 0 {
+		w.Detail += fmt.Sprintf("; transactions that may now have the wrong outcome: %d", s.loss.inDoubt)
 	}
 	damaged, _ := s.o.Storage.Damaged()
 	if !s.loss.allRead || damaged > 0 {

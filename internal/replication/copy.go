@@ -112,7 +112,7 @@ type copier struct {
 	// its tombstone.
 	borrowsAll bool
 	// givenUp has the ranges for which the copy has no records (accept_loss.go).
-	givenUp []offsetRange
+	givenUp []lostRange
 }
 
 func (c *copier) run(dir [16]byte) error {
@@ -148,8 +148,8 @@ func (c *copier) catchUp(f *storage.Future) error {
 			xsync.Sleep(ctx, delay)
 			continue
 		}
-		goal := c.partition.HighWatermark()
-		if c.acceptsLoss() { // followers cannot fetch past damage, so it may hold back the high watermark
+		goal, acceptsLoss := c.partition.HighWatermark(), c.acceptsLoss()
+		if acceptsLoss { // followers cannot fetch past damage, so it may hold back the high watermark
 			goal = c.partition.Log().EndOffset()
 		}
 		if c.borrowsAll && f.EndOffset() < goal && c.borrow(f.EndOffset(), f.Fill) == nil {
@@ -157,8 +157,15 @@ func (c *copier) catchUp(f *storage.Future) error {
 		}
 		n, err := f.Copy(goal)
 		if errors.Is(err, storage.ErrUnreadable) {
-			if failure := c.fill(f); failure != nil {
+			if failure := c.fill(f, f.DamageEnd()); failure != nil {
 				return errors.Join(err, failure)
+			}
+			continue
+		}
+		if acceptsLoss && err == nil && n == 0 && f.EndOffset() < goal {
+			// The last records are missing. In a compacted log, a read does not take that for damage.
+			if err := c.fill(f, goal); err != nil {
+				return err
 			}
 			continue
 		}
@@ -171,15 +178,15 @@ func (c *copier) catchUp(f *storage.Future) error {
 }
 
 // fill continues the copy where the log is unreadable: with the batches of another replica, or by
-// giving up the records. A compacted log is copied again from its start instead.
-func (c *copier) fill(f *storage.Future) error {
+// giving up the records below end. A compacted log is copied again from its start instead.
+func (c *copier) fill(f *storage.Future, end int64) error {
 	if f.Compacted() && !c.borrowsAll {
 		c.borrowsAll = true
 		return f.Restart()
 	}
 	err := c.borrow(f.EndOffset(), f.Fill)
 	if err != nil && c.mayGiveUp(err) {
-		return c.giveUp(f)
+		return c.giveUp(f, end)
 	}
 	return err
 }

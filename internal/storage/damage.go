@@ -216,10 +216,10 @@ func wrongCRC(h vfs.File, pos, end int64, buf []byte) bool {
 	return scan.Next() && logfile.IsBadCRC(scan.CheckCRC())
 }
 
-// learnGap checks the end of a segment where a read found no more batches, although
+// learnGap checks the end of a segment where a read from an offset found no more batches, although
 // the next segment begins at a higher offset. In a compacted log this is valid.
 // Otherwise the records between them are lost.
-func (l *Log) learnGap(s *segment, generation uint64) (bool, error) {
+func (l *Log) learnGap(s *segment, from int64, generation uint64) (bool, error) {
 	l.mu.Lock()
 	i := slices.Index(l.segments, s)
 	if l.generation != generation || i < 0 || i+1 == len(l.segments) {
@@ -235,7 +235,7 @@ func (l *Log) learnGap(s *segment, generation uint64) (bool, error) {
 	if s.gapSeen.Swap(true) {
 		return false, nil
 	}
-	end, compacted, err := l.endOf(s, next)
+	end, compacted, err := l.endOf(s, next, from)
 	if err != nil || compacted || end >= next.base {
 		return false, err
 	}
@@ -258,8 +258,9 @@ func gapReason(next int64) string {
 
 // endOf returns the offset after the last batch of a segment, and whether this or
 // the next segment was compacted: then offsets are missing in one of them, or
-// records in a batch.
-func (l *Log) endOf(s, next *segment) (end int64, compacted bool, err error) {
+// records in a batch. Damage may hide the last batch. The end is then at least from, so that the gap
+// does not include intact batches after that damage.
+func (l *Log) endOf(s, next *segment, from int64) (end int64, compacted bool, err error) {
 	end = s.base
 	compacted = l.config.Load().Compact
 	for _, x := range []*segment{s, next} {
@@ -270,7 +271,9 @@ func (l *Log) endOf(s, next *segment) (end int64, compacted bool, err error) {
 			expect = b.NextOffset()
 			return nil
 		})
-		if x == s {
+		if x == s && isCorrupt(err) {
+			end = max(end, expect, from)
+		} else if x == s {
 			end = max(end, expect)
 		}
 		if err != nil && !isCorrupt(err) {

@@ -209,16 +209,29 @@ func (f *Future) Fill(batches []byte) error {
 	return f.append(batches[:size])
 }
 
-// DamageEnd returns the offset after the damaged range at EndOffset. ok is false if the log knows of no such range.
-func (f *Future) DamageEnd() (end int64, ok bool) {
+// DamageEnd returns the offset after the damaged range at EndOffset, or EndOffset if the log knows of no such range.
+func (f *Future) DamageEnd() int64 {
 	from := f.EndOffset()
 	f.source.mu.Lock()
 	defer f.source.mu.Unlock()
 	at, _ := f.source.damageAt(from)
 	if at == nil {
-		return 0, false
+		return from
 	}
-	return min(at.To, from+math.MaxInt32/2), true // a batch and its segment count offsets in 31 bits
+	return at.To
+}
+
+// OpenTransactions returns the first offsets of the transactions that are open at EndOffset.
+func (f *Future) OpenTransactions() (firsts []int64) {
+	f.copy.mu.Lock()
+	defer f.copy.mu.Unlock()
+	for _, p := range f.copy.producers.ByID {
+		if p.TxnFirst != logfile.NoOffset {
+			firsts = append(firsts, p.TxnFirst)
+		}
+	}
+	slices.Sort(firsts)
+	return firsts
 }
 
 // GiveUp fills the offsets from EndOffset to end with a batch without records, as compaction leaves

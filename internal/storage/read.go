@@ -61,8 +61,8 @@ func (l *Log) readChecked(kind iosched.Kind, from, upTo int64, maxBytes int, min
 		switch {
 		case errors.Is(err, errNotHere) && p.damage != nil:
 			return Slice{}, p, p.damage.error()
-		case errors.Is(err, errNotHere) && p.next < p.upTo:
-			if lost, err := l.learnGap(p.segment, p.generation); err != nil {
+		case errors.Is(err, errNotHere) && p.next <= p.upTo: // the next segment may still be empty
+			if lost, err := l.learnGap(p.segment, from, p.generation); err != nil {
 				return Slice{}, p, err
 			} else if lost {
 				continue

@@ -425,7 +425,7 @@ func (r *recovery) follows(s, before *segment) (bool, error) {
 	case !l.keepsDamage() || l.end >= r.bound:
 		return false, nil
 	}
-	_, compacted, err := l.endOf(before, s)
+	_, compacted, err := l.endOf(before, s, before.base)
 	if err != nil || compacted {
 		return err == nil, err
 	}

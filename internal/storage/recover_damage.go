@@ -275,7 +275,7 @@ func (r *recovery) missStart() error {
 		if s.size > 0 || s.base < l.start {
 			continue
 		}
-		if _, err := l.learnGap(s, l.generation); err != nil {
+		if _, err := l.learnGap(s, s.base, l.generation); err != nil {
 			return err
 		}
 	}
