@@ -69,18 +69,18 @@ func FormatDuration(d time.Duration) string {
 	if d < time.Minute {
 		return d.String()
 	}
-	text := ""
+	var text strings.Builder
 	for _, unit := range []struct {
 		name   string
 		length time.Duration
 	}{{"d", 24 * time.Hour}, {"h", time.Hour}, {"m", time.Minute}} {
 		if d >= unit.length {
-			text += fmt.Sprintf("%d%s", d/unit.length, unit.name)
+			fmt.Fprintf(&text, "%d%s", d/unit.length, unit.name)
 			d %= unit.length
 		}
 	}
 	if d > 0 {
-		text += d.String()
+		text.WriteString(d.String())
 	}
-	return text
+	return text.String()
 }

@@ -64,14 +64,15 @@ const operator = "operator"
 
 // writeProfiles gives each site a profile with all rights, and one of a team, whose name comes first.
 func (in *incident) writeProfiles() {
-	text := "profiles:\n"
+	var text strings.Builder
+	text.WriteString("profiles:\n")
 	for _, s := range in.sites() {
 		for name, user := range map[string]string{operator: admin, teams[0]: teams[0]} {
-			text += fmt.Sprintf("  %s-%s: {bootstrap.servers: %q, security.protocol: SASL_PLAINTEXT, sasl.mechanism: PLAIN, sasl.username: %s, sasl.password: %s}\n",
+			fmt.Fprintf(&text, "  %s-%s: {bootstrap.servers: %q, security.protocol: SASL_PLAINTEXT, sasl.mechanism: PLAIN, sasl.username: %s, sasl.password: %s}\n",
 				s.prefix, name, s.bootstrap(), user, password)
 		}
 	}
-	in.files[profilesFile] = text
+	in.files[profilesFile] = text.String()
 }
 
 // askStatus returns the first site that has one, or nil.

@@ -97,9 +97,10 @@ func JournalBatches(entries []JournalEntry) map[PartitionKey][]JournalBatch {
 }
 
 func (e JournalEntry) appendBatches(list []JournalBatch) []JournalBatch {
+	pos := e.Pos
 	for b, rest, err := record.Next(e.Batches); err == nil; b, rest, err = record.Next(rest) {
-		list = append(list, JournalBatch{b, e.TopicID, e.Segment, e.Pos})
-		e.Pos += int64(len(b))
+		list = append(list, JournalBatch{b, e.TopicID, e.Segment, pos})
+		pos += int64(len(b))
 	}
 	return list
 }
