@@ -204,12 +204,12 @@ func TestPromotionWaitsForClientsAndLosesNothing(t *testing.T) {
 		}
 		source.place("later", source.ids...)
 		source.write("later", "x")
-		mirror.awaitProblem("topic later: the source has 1 offsets")
+		mirror.awaitProblem("topic later: the source has offsets beyond the promotion (1 in all)")
 		source.at("").delete("later")
 		source.at("").delete("t")
 		source.place("t", source.ids...)
 		source.write("t", "x", "y")
-		mirror.awaitProblem("topic t: the source has 2 offsets")
+		mirror.awaitProblem("topic t: the source has offsets beyond the promotion (2 in all)")
 		mirror.command(mirrors.Command{Action: mirrors.Delete})
 		if len(mirror.nodes[1].mirrors.Describe()) > 0 || mirror.image().TopicByName("later") != nil || len(mirror.image().Configs(metadata.ResourceMirror, "m")) > 0 {
 			t.Error("the mirror has gone on")

@@ -184,7 +184,7 @@ func TestMissingURLIsSet(t *testing.T) {
 		own := r.own[3]
 		r.own[3] = append(slices.Clone(own), "ottla.bucket.url=")
 		r.restart(3)
-		r.awaitAdvice("ottla.bucket.url is missing on broker 3: set it on all brokers")
+		r.awaitAdvice("ottla.bucket.url is missing on broker 3. Set it on all brokers")
 		r.own[3] = own
 		r.restart(3)
 		r.awaitNoAdvice()
@@ -259,7 +259,7 @@ func TestEndedBackupIsContinuedOrDeleted(t *testing.T) {
 			r.awaitWhole()
 			r.set = slices.DeleteFunc(r.set, func(s string) bool { return strings.HasPrefix(s, config.BackupEnable) })
 			r.restart(1)
-			r.awaitAdvice("set ottla.backup.enable=true to continue it, or delete it with")
+			r.awaitAdvice("Set ottla.backup.enable=true to continue it, or delete it with")
 			r.send(13)
 			if remedy == "continue" {
 				r.set = append(r.set, backupEachSecond...)

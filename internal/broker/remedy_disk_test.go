@@ -23,7 +23,7 @@ func TestRefusedStartSucceedsAsAdvised(t *testing.T) {
 	t.Parallel()
 	right := []string{"log.dirs=/data,/more", "metadata.log.dir=/more", "ottla.disk.reserve.bytes=0"}
 	for _, c := range []struct{ advice, wrong, moved string }{
-		{advice: "set node.id=1", wrong: "node.id=2"},
+		{advice: "Set node.id=1", wrong: "node.id=2"},
 		{advice: "Leave ottla.cluster.id out", wrong: "ottla.cluster.id=AAAAAAAAQACAAAAAAAAAAA"},
 		{advice: "set metadata.log.dir=/more", wrong: "metadata.log.dir=/data"},
 		{advice: "name only the log dirs of one cluster", wrong: "log.dirs=/data,/more,/other"},
@@ -142,7 +142,7 @@ func TestDamagedFolderIsMovedAwayBesideAnotherReplica(t *testing.T) {
 		w := r.world(1)
 		w.must(w.mem.Remove("/data/t-0/.ottla_tier"))
 		r.start(1)
-		r.awaitWarning(1, "move the folder away if another replica is in sync: stop the node, repair what")
+		r.awaitWarning(1, "move the folder away if another replica is in sync. Stop the node, repair what")
 		r.stop(1)
 		w.must(w.mem.Rename("/data/t-0", "/away"))
 		r.start(1)
@@ -169,7 +169,7 @@ func TestPartitionWithoutLeaderGetsItsBrokerBack(t *testing.T) {
 		r.write("only on 1")
 		r.stop(1)
 		r.start(2)
-		r.awaitReport(2, "start their brokers with their data", true)
+		r.awaitReport(2, "Start their brokers with their data", true)
 		r.start(1)
 		r.awaitReport(2, "no leader", false)
 		r.agree(1, 2)
@@ -182,11 +182,11 @@ func TestSingleVoterGetsTwoMore(t *testing.T) {
 		c := newCluster(t)
 		c.own[1] = []string{"controller.quorum.voters=1@n1:9093"}
 		c.start(1)
-		c.awaitReport(1, "run three controllers", true)
+		c.awaitReport(1, "Run three controllers", true)
 		c.stop(1)
 		c.own[1] = nil
 		c.start(1)
-		c.awaitReport(1, "start the other controllers", true)
+		c.awaitReport(1, "Start the other controllers", true)
 		c.start(2, 3)
 		c.awaitReport(1, "controllers", false)
 	})

@@ -42,7 +42,7 @@ func TestHealthNamesInodesAndDoesNotFlap(t *testing.T) {
 				disk.free.Store(free)
 				elapse(2 * time.Second)
 				wantErrorWith(t, n.Ready(), freeInodes)
-				if got := problems(n); !strings.Contains(got, "node 1 cannot write to /data, because the disk is out of inodes: "+freeInodes) {
+				if got := problems(n); !strings.Contains(got, "node 1 cannot write to /data, because the disk is out of inodes. Delete files") {
 					t.Errorf("reserve %s, %d free: %s", reserve, free, got)
 				}
 			}

@@ -124,6 +124,6 @@ func TestClockOfAControllerIsNamed(t *testing.T) {
 	t.Parallel()
 	withTiering(t, 3, func(_ *testing.T, r *tierRig) {
 		r.world(9).skew.Store(int64(-2 * time.Hour))
-		r.awaitWarning(1, "node 9 is far from the time of the cluster, which pauses expiry there: it is 2h0m0s behind")
+		r.awaitWarning(1, "node 9 is far from the time of the cluster, which pauses expiry there: it is 2h behind")
 	})
 }
