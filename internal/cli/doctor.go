@@ -188,8 +188,18 @@ func (d *examination) versions(conn net.Conn) (int, error) {
 	if code := b.Int16(); code != 0 {
 		return 0, fmt.Errorf("ApiVersions is answered with error %d", code)
 	}
-	return int(b.ArrayLen()), b.Complete()
+	count, forClients := int(b.ArrayLen()), false
+	for range count {
+		key, _, _ := b.Int16(), b.Int16(), b.Int16()
+		forClients = forClients || key == kmsg.Metadata.Int16()
+	}
+	if b.Ok() && !forClients {
+		return 0, errControllerPort
+	}
+	return count, b.Complete()
 }
+
+var errControllerPort = errors.New("this is a controller's port, which does not serve clients")
 
 // notKafka is the error for a missing or non-Kafka response.
 type notKafka struct {
@@ -206,6 +216,10 @@ func (e *notKafka) Error() string {
 
 // protocol identifies the protocol at an address that does not speak Kafka.
 func (d *examination) protocol(ctx context.Context, subject, address string, err error) {
+	if errors.Is(err, errControllerPort) {
+		d.bad(subject, "name a broker's port, 9092 by default", "%s", err)
+		return
+	}
 	var other *notKafka
 	if !errors.As(err, &other) {
 		d.bad(subject, "look at the node's log", "%s", err)

@@ -174,6 +174,33 @@ func TestYAML(t *testing.T) {
 
 // TestDoctor: what doctor finds at a sound node, at ports of others, and at nodes
 // that advertise what nobody here can reach.
+func TestDoctorNamesAControllersPort(t *testing.T) {
+	t.Parallel()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	controller := l.Addr().String()
+	node, err := ottla.Start(t.Context(), ottla.Config{
+		Properties: map[string]string{
+			"listeners": "PLAINTEXT://127.0.0.1:0,CONTROLLER://" + controller, "controller.listener.names": "CONTROLLER", "controller.quorum.voters": "1@" + controller,
+		},
+		Listen: func(network, address string) (net.Listener, error) {
+			if address == controller {
+				return l, nil
+			}
+			return net.Listen(network, address)
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Close()
+	if code, out, errs := run(t, Streams{}, "doctor", "-b", controller); code != 1 || !strings.Contains(out, "this is a controller's port") {
+		t.Errorf("exit %d, %s%s", code, out, errs)
+	}
+}
+
 func TestDoctor(t *testing.T) {
 	t.Parallel()
 	sound := ottlatest.Start(t)

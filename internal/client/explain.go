@@ -69,6 +69,8 @@ func explainKafka(err error) string {
 		return text + " (ask an administrator for the right: ottla acl explain shows which ACL decides)"
 	case strings.HasPrefix(text, "producer ID has a fatal") && errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
 		return kerr.TransactionalIDAuthorizationFailed.Message + ": you may not use this transactional id. Ask an administrator for the right to write to it"
+	case text == "unknown broker":
+		return "the broker is not running, or the cluster has none with that id (ottla cluster info lists the brokers)"
 	case text == kgo.ErrRecordTimeout.Error(), text == kgo.ErrRecordRetries.Error():
 		return "no broker took the record in time (ottla cluster health says what the cluster lacks)"
 	}
