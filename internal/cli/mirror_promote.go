@@ -165,7 +165,7 @@ If the command is interrupted, you can run it again.`,
 	cmd.Flags().Lookup("from").Usage = "`host:port`,… of the cluster that has the mirror now and becomes the source, as the brokers reach it"
 	cmd.Flags().StringSliceVar(&r.Exclude, "exclude", nil, "leave out topics of these `names`")
 	cmd.Flags().BoolVar(&r.ActiveGroups, "active-groups", false, activeGroupsHelp)
-	cmd.Flags().BoolVar(&r.ActiveClients, "active-clients", false, "after a failover, make this cluster read-only although the clients still use it")
+	cmd.Flags().BoolVar(&r.ActiveClients, "active-clients", false, "make this cluster read-only although the clients still use it")
 	cmd.Flags().BoolVar(&r.LocalOffsets, "local-offsets", false, localOffsetsHelp)
 	cmd.Flags().BoolVar(&execute, "execute", false, "reverse; without it, only show what would happen")
 	cmd.Flags().Var(Duration(&r.Wait, promotionWait), "wait", "with --execute, how long to wait for each obstacle to pass")

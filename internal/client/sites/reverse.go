@@ -226,24 +226,42 @@ func (r *Reversal) plan(ctx context.Context, forward *link.Status, begun bool, p
 	acls, err := r.checkACLs(ctx, forward)
 	result.Obstacles, result.Notices = append(r.ofOtherSide(result.Obstacles), acls...), r.ofOtherSide(result.Notices)
 	opened := forward.Promoted || slices.ContainsFunc(forward.Topics, func(t link.Topic) bool { return t.State == link.Promoted })
-	if err == nil && opened && !begun && !r.ActiveClients {
-		err = r.checkClients(ctx, result)
+	// A promotion knows only the groups that have committed, so the others must be looked for when it sees no obstacle.
+	mayHaveClients := opened || len(result.Obstacles) == 0 && !r.ActiveGroups
+	if err == nil && mayHaveClients && !begun && !r.ActiveClients {
+		err = r.checkClients(ctx, opened, result)
 	}
 	return result, err
 }
 
 // checkClients keeps the old side writable while it has the clients.
-func (r *Reversal) checkClients(ctx context.Context, result *link.Result) error {
+func (r *Reversal) checkClients(ctx context.Context, opened bool, result *link.Result) error {
 	status, err := seeClients(ctx, r.New, r.Name)
 	if err != nil {
 		return err
 	}
+	seen := status.Sites()
+	if seen != nil && !status.Promoted {
+		seen.Source.Consumers = r.consumersToAwait(ctx, status)
+	}
 	if why := advice.ReversalObstacle(status); why != "" {
 		result.Obstacles = append(result.Obstacles, why+clientsRemedy)
-	} else if status.Sites() == nil {
+	} else if seen == nil && opened {
 		result.Notices = append(result.Notices, "the other side does not report which site has the clients, which needs release 0.6.0 or later")
 	}
 	return nil
+}
+
+// consumersToAwait returns the groups of the old side that stand in the way of a planned reversal.
+func (r *Reversal) consumersToAwait(ctx context.Context, status *link.Status) []string {
+	if r.ActiveGroups {
+		return nil
+	}
+	var topics []string
+	for _, t := range status.Topics {
+		topics = append(topics, t.Name)
+	}
+	return readersOf(ctx, r.Old, status.Sites().Source.Consumers, topics)
 }
 
 // ofOtherSide marks the lines in which "here" means the new side.

@@ -164,8 +164,11 @@ func TestReversalObstacle(t *testing.T) {
 	}
 }
 
-func TestReversalWaitsForTheProducersOfAPromotedTopic(t *testing.T) {
-	for names, stops := range map[string]bool{"topic-promoted writers-there": true, "topic-promoted readers-there": false, "writers-there": false} {
+func TestReversalObstacleBeforeAllTopicsArePromoted(t *testing.T) {
+	for names, stops := range map[string]bool{
+		"topic-promoted writers-there": true, "topic-promoted readers-there": true, "topic-promoted outdated": true, "readers-there": true,
+		"writers-there": false, "outdated": false, "readers-here readers-there": false,
+	} {
 		if why := ReversalObstacle(stateOf(t, names).Status); (why != "") != stops {
 			t.Errorf("%q: %q", names, why)
 		}

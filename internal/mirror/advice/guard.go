@@ -15,7 +15,7 @@ func stillUsed(site *link.Site, harm string) string {
 }
 
 // ReversalObstacle says why the source of a mirror must stay writable, or is empty.
-// It is about promoted topics. The others have the obstacles of their promotion.
+// Producers count only for promoted topics, because the promotion of the others waits for them.
 func ReversalObstacle(status *link.Status) string {
 	if status.Sites() == nil {
 		return ""
@@ -23,12 +23,12 @@ func ReversalObstacle(status *link.Status) string {
 	const harm = "a reversal makes it read-only"
 	s := state{status, status.Sync.Sites}
 	here, source := &s.sites.Here, &s.sites.Source
+	promoted := s.in(link.Promoted)
 	if !s.Promoted {
-		source = source.Only(s.in(link.Promoted))
-		source.Consumers = nil // the promotion names them
+		source = source.Only(promoted)
 	}
 	switch {
-	case s.sites.Outdated:
+	case s.sites.Outdated && (s.Promoted || len(promoted) > 0):
 		return "the other side has not seen yet which site has the clients"
 	case needsSite(source, here, len(source.Own) > 0):
 		return stillUsed(source, harm)

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"ottla/internal/cli"
 )
 
@@ -33,6 +35,28 @@ func TestNeedlessFailoverIsUndone(t *testing.T) {
 	b.await("consume orders -o beginning -e", "^1 2 3 4 exit 0$")
 	b.want("consume -o beginning -e "+saved, "^probe exit 0$")
 	b.await("mirror status m", "ottla topic delete "+saved, "Next step: Nothing needs you", succeeds)
+}
+
+func TestPlannedReversalWaitsForAGroupWithoutCommits(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, smallCoordinators), startSite(t, smallCoordinators)
+	a.want("topic create orders", succeeds)
+	b.want("mirror create m --from "+a.node.Addr(), succeeds)
+	reverse := "mirror reverse m --from " + b.node.Addr()
+	b.await("mirror status m", "Next step: Nothing needs you", succeeds)
+	a.await(reverse, succeeds)
+
+	consumer, err := kgo.NewClient(kgo.SeedBrokers(a.node.Addr()), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer consumer.Close()
+	a.await("group describe billing", "Stable")
+	a.want(reverse+" --execute --wait 1ms", "Obstacles: .*billing.*give --active-clients", "exit 1$")
+	a.want(reverse+" --active-groups", succeeds)
+	a.want(reverse+" --active-clients", succeeds)
+	consumer.Close()
+	a.want(reverse+" --execute", succeeds)
 }
 
 func TestStatusNamesUsersThatTheStandbyLacks(t *testing.T) {
