@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/group"
+	"ottla/internal/txn"
 )
 
 const acceptLoss = "ottla.repair.accept.loss=true"
@@ -101,4 +104,28 @@ func TestMissingLastRecordsAreGivenUpAfterAnotherStart(t *testing.T) {
 			}
 		}, "min.insync.replicas=1", "log.cleaner.enable=false")
 	}
+}
+
+func TestRepairNamesTheTransactionsThatMayHaveLostTheirMarker(t *testing.T) {
+	t.Parallel()
+	onReplicas(t, []int32{1}, func(t *testing.T, r *replicaSet) {
+		r.place(txn.Topic, 1)
+		r.place(group.Topic, 1)
+		x := r.connectedTransactor()
+		x.ok(x.produce("t", "open"))
+		r.write("damaged")
+		x.ok(x.end(true))
+		r.write("last")
+		r.stop(1)
+		r.rot(1, "t-0", "damaged")
+		r.own[1] = append(r.own[1], acceptLoss)
+		r.start(1)
+		r.await("the repair", func() bool { return r.nodes[1].metrics.Replication.Repairs.Load() == 1 })
+		if found := fmt.Sprint(r.nodes[1].findings()); !strings.Contains(found, "transactions that may now have the wrong outcome: 1") {
+			t.Error(found)
+		}
+		if got := r.connectedTransactor().read("t", 0); !slices.Equal(got, []string{"open", "last"}) {
+			t.Errorf("a transaction whose marker is whole must keep its outcome: %q", got)
+		}
+	}, "min.insync.replicas=1")
 }
