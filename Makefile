@@ -181,6 +181,7 @@ sim-mirror: ## simulate 30 fresh seeds with a mirror between two clusters
 operations-short: ## run fixed sequences of an operator's actions against one application
 	$(OPERATIONS) -sequences 50
 	$(OPERATIONS) -sequences 8 -sites 2
+	$(OPERATIONS) -sequences 1 -sites 2 -first 1798962842105
 	$(OPERATIONS) -sequences 1 -sites 2 -first 716 -quotas none -run 'TestSequences|TestReversalUnderAQuota'
 
 # The time is the first seed, so each run has fresh ones.

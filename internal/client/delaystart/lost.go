@@ -156,9 +156,9 @@ func (l *lostSearch) judge(first int) {
 	slices.SortFunc(lost, byDelivery)
 	for _, r := range lost {
 		l.found.Lost[l.partition] = append(l.found.Lost[l.partition], r.due.Offset)
-	}
-	if l.copied.emptied {
-		l.counts.maybeLost += int64(len(lost))
+		if l.copied.mayHaveHad(l.recent[r.checkpoint]) {
+			l.counts.maybeLost++
+		}
 	}
 }
 

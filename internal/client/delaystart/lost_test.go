@@ -23,3 +23,18 @@ func TestOnlyACertainLossCountsAsGone(t *testing.T) {
 		t.Errorf("gone: %q", l.counts.gone)
 	}
 }
+
+func TestDeliveryIsInDoubtIfCompactionMayHaveRemovedItsKey(t *testing.T) {
+	for endCompacted, want := range map[bool]int64{true: 1, false: 0} {
+		l := lostSearch{search: &search{counts: new(startCounts), own: new(delayLog), found: &Delivered{Lost: map[int32][]int64{}}}, records: map[int64]*lostRecord{}}
+		l.copied = copiedTarget{TopicIdentity: &client.TopicIdentity{Configs: map[string]string{"delete.retention.ms": "86400000"}}, endCompacted: endCompacted}
+		for i, age := range []time.Duration{48 * time.Hour, time.Hour} { // a tombstone of the second one would still be there
+			l.recent = append(l.recent, storedCheckpoint{ms: time.Now().Add(-age).UnixMilli()})
+			l.records[int64(i)] = &lostRecord{checkpoint: i, due: header.Rank{Offset: int64(i)}}
+		}
+		l.judge(0)
+		if !slices.Equal(l.found.Lost[0], []int64{0, 1}) || l.counts.maybeLost != want {
+			t.Errorf("end compacted %v: lost %v, in doubt %d", endCompacted, l.found.Lost, l.counts.maybeLost)
+		}
+	}
+}

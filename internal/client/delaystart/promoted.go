@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 )
 
 // copiedTarget is what a partition of a promoted target says of its last deliveries.
@@ -31,6 +32,8 @@ type copiedTarget struct {
 	deletedMs, compactedMs int64
 	// emptied is set if no record below cut is left to show that.
 	emptied bool
+	// endCompacted is set if compaction has removed the last records below cut. Any delivery may have been among them.
+	endCompacted bool
 	// newest has the time of each key that was written after last, if the topic is compacted.
 	newest map[uint64]int64
 }
@@ -50,31 +53,51 @@ func (t *copiedTarget) read(ctx context.Context, s *search) error {
 	p, tail := scans[0], *scans[0]
 	tail.End = min(t.cut, p.End)
 	const tailOffsets = 1000
+	var copiedEnd int64
 	err = log.Each(ctx, &tail, max(p.Start, tail.End-tailOffsets), func(r *kgo.Record) {
+		copiedEnd = r.Offset + 1
 		t.since = time.UnixMilli(min(r.Timestamp.UnixMilli(), time.Now().UnixMilli())).Add(-producerClocks - leaderClocks)
 	})
 	if err != nil {
 		return err
 	}
-	first, err := log.OffsetsSince(ctx, t.since.Add(-leaderClocks))
+	t.endCompacted = t.Compacted() && copiedEnd < t.cut
+	next, afterGap, err := t.firstToRead(ctx, &fetch.Finder{Log: log, Scan: p}, copiedEnd)
 	if err != nil {
 		return err
 	}
 	if t.emptied = t.cut > 0 && p.Start >= t.cut; t.emptied && t.Number("retention.ms") >= 0 {
 		t.deletedMs = time.Now().UnixMilli() - t.Number("retention.ms")
 	}
-	next := first[s.partition]
 	return log.Each(ctx, p, next, func(r *kgo.Record) {
 		switch ms := r.Timestamp.UnixMilli(); {
 		case r.Offset >= t.cut:
 		case next == p.Start && p.Start > 0:
 			t.deletedMs = ms
-		case r.Offset > next && t.Compacted():
+		case (afterGap || r.Offset > next) && t.Compacted():
 			t.compactedMs = max(t.compactedMs, ms)
 		}
-		next = r.Offset + 1
+		next, afterGap = r.Offset+1, false
 		t.note(s, r)
 	})
+}
+
+// firstToRead returns the first offset from since on, and whether compaction has removed the record before it.
+// The last record or marker that the mirror has copied is read in any case, because a search by time may pass over markers.
+func (t *copiedTarget) firstToRead(ctx context.Context, f *fetch.Finder, copiedEnd int64) (first int64, afterGap bool, _ error) {
+	offsets, err := f.Log.OffsetsSince(ctx, t.since.Add(-leaderClocks))
+	if err != nil {
+		return 0, false, err
+	}
+	first = offsets[f.Scan.Partition]
+	if copiedEnd > 0 && (first < 0 || first >= copiedEnd) {
+		first = copiedEnd - 1
+	}
+	if !t.Compacted() || first <= f.Scan.Start {
+		return first, false, nil
+	}
+	before, err := f.At(ctx, first-1)
+	return first, before == nil, err
 }
 
 // mirroredIDs leaves out a topic that this one was restored from, unless a failover may have cut its records short.
@@ -122,6 +145,15 @@ func (t *copiedTarget) lacks(c storedCheckpoint, r *lostRecord) bool {
 		return false
 	}
 	_, written := t.newest[r.key]
-	forgotten := c.ms < time.Now().UnixMilli()-t.Number("delete.retention.ms")
-	return c.ms > t.compactedMs || !written && !forgotten
+	return c.ms > t.compactedMs || !written && !t.mayHaveForgotten(c)
+}
+
+// mayHaveHad is for a delivery that the target lacks. It tells whether the mirror may have copied it nevertheless.
+func (t *copiedTarget) mayHaveHad(c storedCheckpoint) bool {
+	return t.emptied || t.endCompacted && t.mayHaveForgotten(c)
+}
+
+// mayHaveForgotten tells whether compaction may have removed a tombstone that was written after a delivery.
+func (t *copiedTarget) mayHaveForgotten(c storedCheckpoint) bool {
+	return c.ms < time.Now().UnixMilli()-t.Number("delete.retention.ms")
 }

@@ -16,7 +16,9 @@ func (w *world) startDelays(name string) {
 	// After a trim, the target cannot show whether the mirror had copied a delivery.
 	trimmed := w.standby != nil && target.offsets < target.written
 	w.mayWarn(trimmed, client.RecordsLost, target.name)
-	if trimmed && strings.Contains(out.stderr, "whether the mirror had copied") {
+	// Nor can it after compaction, once the tombstones have expired.
+	forgotten := w.standby != nil && w.settings.compacted(target.name) && w.deliveredBefore(name, time.Now().Add(-day))
+	if (trimmed || forgotten) && strings.Contains(out.stderr, "whether the mirror had copied") {
 		out = w.allowRepeats(name, target)
 	}
 	w.mustSucceed(out)
@@ -36,16 +38,29 @@ func (w *world) startDelays(name string) {
 	}
 }
 
-// allowRepeats follows the remedy for a target that was emptied after a failover. Its deleted deliveries may come again.
+// allowRepeats follows the remedy for a target that was emptied or compacted after a failover. Its deleted deliveries may come again.
 func (w *world) allowRepeats(name string, target *topic) output {
 	w.mayWarn(true, client.RecordsRepeated, target.name)
 	for _, a := range w.delayed {
 		if a.from == name && w.has(delivered, a.label) && !target.holds(a.label) {
 			w.forget(a)
+			if w.settings.compacted(target.name) { // one whose key has a newer record does not come
+				a.optional, a.reverts = true, true
+			}
 			w.expected = append(w.expected, a)
 		}
 	}
 	return w.try("delay start %s --execute --allow-repeats", name)
+}
+
+// deliveredBefore reports whether a delay topic has delivered a record that was due before a time.
+func (w *world) deliveredBefore(name string, at time.Time) bool {
+	for _, a := range w.delayed {
+		if a.from == name && w.has(delivered, a.label) && a.due.Before(at) {
+			return true
+		}
+	}
+	return false
 }
 
 // isRunningElsewhere reports whether a delay topic that is not paused owes the same record.
