@@ -356,7 +356,10 @@ func TestLateFence(t *testing.T) {
 
 // TestManyPartitions: what a broker causes may fill several batches, each of
 // which is a state that the cluster may be in.
-func TestManyPartitions(t *testing.T) {
+// No time passes in the bubble, so the broker's session cannot end on a slow machine.
+func TestManyPartitions(t *testing.T) { synctest.Test(t, testManyPartitions) }
+
+func testManyPartitions(t *testing.T) {
 	c, q := oneNode(t)
 	for i := range 2 {
 		create(t, c, fmt.Sprint("t", i), 6000)
