@@ -175,6 +175,14 @@ func TestReversalObstacleBeforeAllTopicsArePromoted(t *testing.T) {
 	}
 }
 
+func TestRepairNamesTheProblemThatHoldsUpTheOtherSteps(t *testing.T) {
+	s := stateOf(t, "diverged")
+	s.Topics[1].Partitions = []link.Partition{{Problem: "it has reached its quota", Blocked: true}}
+	if step := Next(s.Status); step.Code != Repair || !strings.Contains(step.Why, "quota") {
+		t.Errorf("%s: %s", step.Code, step.Why)
+	}
+}
+
 func TestUndoObstacle(t *testing.T) {
 	orders, stock := []string{"orders"}, []string{"stock"}
 	for _, c := range []struct {

@@ -5,6 +5,7 @@ package advice
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"ottla/internal/config"
 	"ottla/internal/mirror/link"
@@ -44,8 +45,7 @@ func (s state) following() Step {
 		}
 	}
 	// Any other problem may be the beginning of an outage, in which no copy should be deleted.
-	failing := s.withPartition(func(p link.Partition) bool { return p.Problem != "" && p.Stop == "" })
-	if topics := slices.Concat(s.unpaired(link.Different), s.stopped(link.Differs), s.stopped(link.MissedTombstones)); len(topics) > 0 && len(failing) == 0 {
+	if topics := slices.Concat(s.unpaired(link.Different), s.stopped(link.Differs), s.stopped(link.MissedTombstones)); len(topics) > 0 && len(s.failing()) == 0 {
 		return s.copyAnew(slices.Min(topics))
 	}
 	return s.copying()
@@ -57,6 +57,21 @@ func (s state) is(phase config.MirrorPhase, why link.Unpaired) func(*link.Topic)
 
 func (s state) stopped(by link.Stop) []string {
 	return s.withPartition(func(p link.Partition) bool { return p.Stop == by && p.Blocked })
+}
+
+// failing returns the topics with a problem whose cause lies outside the mirror.
+func (s state) failing() []string {
+	return s.withPartition(func(p link.Partition) bool { return p.Problem != "" && p.Stop == "" })
+}
+
+// firstToRepair prefers a problem of such a topic, because the advice for the other topics waits until it has ended.
+func (s state) firstToRepair(problems []string) string {
+	for _, topic := range s.failing() {
+		if i := slices.IndexFunc(problems, func(line string) bool { return strings.HasPrefix(line, "topic "+topic+": ") }); i >= 0 {
+			return problems[i]
+		}
+	}
+	return problems[0]
 }
 
 // needlesslyOpen is stayedInSource for a topic that was opened alone.
@@ -118,7 +133,7 @@ func (s state) copying() Step {
 		return s.copyAllLate()
 	} else if len(problems) > 0 {
 		return Step{
-			Code: Repair, Do: "Remove the cause of the first problem.", Why: "The source answers, but the mirror has a problem: " + problems[0] + ".",
+			Code: Repair, Do: "Remove the cause of the problem.", Why: "The source answers, but the mirror has a problem: " + s.firstToRepair(problems) + ".",
 			Otherwise: "If the source has failed for its clients, see the plan of a failover:", Instead: s.failoverPlan(),
 		}
 	}
