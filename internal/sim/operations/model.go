@@ -103,6 +103,8 @@ type arrival struct {
 	from         string
 	at           position
 	written, due time.Time
+	// throttled is how long the producer took to write it. Its delay may count from the end of that time.
+	throttled time.Duration
 	// repeats is set if it may arrive although it was delivered before.
 	// reverts is set if a plan has warned that it may replace a newer value.
 	repeats, reverts bool
@@ -178,7 +180,7 @@ func (m *model) forget(a arrival) {
 func (m *model) dueTimes() (times []time.Time) {
 	for _, a := range m.expected {
 		if a.from != "" && !m.settings.paused(a.from) {
-			times = append(times, a.due)
+			times = append(times, a.due, a.due.Add(a.throttled))
 		}
 	}
 	slices.SortFunc(times, time.Time.Compare)

@@ -119,6 +119,7 @@ func (w *world) send(cl *kgo.Client, topic string, m *message) {
 	default:
 		written := r.Timestamp.Truncate(time.Millisecond)
 		a := arrival{content: m.content(), to: target, from: topic, at: position{r.Partition, r.Offset}, written: written, due: written.Add(m.delay)}
+		a.throttled = time.Since(written).Truncate(pointInterval)
 		w.expected, w.delayed = append(w.expected, a), append(w.delayed, a)
 	}
 }
