@@ -117,7 +117,7 @@ func runCloud(ctx context.Context, o *options) (results []*result, failed error)
 	for _, program := range []kind{ottla, kafka} {
 		for _, c := range list {
 			for _, k := range o.sides {
-				if k.program() != program || c.bucket && program == kafka || ctx.Err() != nil {
+				if k.program() != program || !c.runsOn(program) || ctx.Err() != nil {
 					continue
 				}
 				if err := r.runSide(ctx, c, k); err != nil {
@@ -144,7 +144,7 @@ func (r *cloudRun) runSide(ctx context.Context, c *cloudCase, k kind) error {
 			if err = errors.Join(err, b.saveLogs(c, k)); err != nil {
 				return err
 			}
-			if r.cloud.timeline {
+			if r.cloud.timeline && len(taken.cloud.seconds) > 0 {
 				taken.cloud.printTimeline(os.Stderr)
 			}
 			taken.base, r.samples[c.name+string(k)] = r.samples[c.baseName(&r.cloud)+string(k)], &taken

@@ -35,6 +35,7 @@ const setUpLimit = 5 * time.Minute
 type cloudBroker struct {
 	*side
 	ctx        context.Context
+	scope      *scope // ends with the nodes
 	options    *options
 	client     *kgo.Client
 	admin      *kadm.Client
@@ -45,7 +46,7 @@ type cloudBroker struct {
 }
 
 func startCloudBroker(ctx context.Context, s *scope, c *cloudCase, k kind, o *options) (_ *cloudBroker, err error) {
-	b := &cloudBroker{ctx: ctx, options: o, fileSystem: c.fileSystem}
+	b := &cloudBroker{ctx: ctx, scope: s, options: o, fileSystem: c.fileSystem}
 	how := setup{kind: k, nodes: c.nodes, set: slices.Concat(cloudSettings, replicas(c.nodes)), http: o.cloud.profile != ""}
 	if k.program() == ottla {
 		how.set = append(how.set, o.cloud.set...)
@@ -108,8 +109,8 @@ func (b *cloudBroker) eachVolume(do func(*volume.Volume) error) (err error) {
 	return err
 }
 
-func (b *cloudBroker) limit(slow float64) error {
-	return b.eachVolume(func(v *volume.Volume) error { return v.Limit(slow) })
+func (b *cloudBroker) limit(l volume.Limits) error {
+	return b.eachVolume(func(v *volume.Volume) error { return v.Limit(l) })
 }
 
 func (b *cloudBroker) processes() []*target.Broker {

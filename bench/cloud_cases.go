@@ -10,7 +10,7 @@ import (
 	"ottla/bench/volume"
 )
 
-// cloudCase is a keyedLoad on modelled volumes, one for each node.
+// cloudCase is a load on modelled volumes, one for each node. It is a keyedLoad unless perfTest is set.
 type cloudCase struct {
 	name, about           string
 	partitions, producers int
@@ -32,10 +32,16 @@ type cloudCase struct {
 	p99 metric
 	// cluster needs three nodes. bucket needs MinIO, for which Kafka has no plugin.
 	cluster, bucket bool
+	// waits times single calls beside the load. idle ends the load when the measured time begins.
+	waits, idle bool
+	// perfTest runs Kafka's producer test as the load.
+	perfTest bool
 
 	// cloudCases sets these.
 	nodes  int
 	rate   float64
+	slow   float64
+	limits volume.Limits
 	result *result
 }
 
@@ -95,27 +101,43 @@ func cloudCases(o *options) (list []*cloudCase) {
 			}
 		}
 	}
+	for _, c := range slices.Concat(perfTestCases(&o.cloud), waitsCases(&o.cloud)) {
+		if o.match.MatchString(c.name) && slices.Contains(o.cloud.nodes, c.nodes) {
+			list = append(list, c)
+		}
+	}
 	return list
 }
+
+// runsOn leaves Kafka out of the cases that count writes, because it answers before it writes.
+func (c *cloudCase) runsOn(program kind) bool { return program != kafka || !c.bucket && !c.waits }
 
 // at makes a case of a load.
 func (c cloudCase) at(nodes int, rate float64, o *cloudOptions) *cloudCase {
 	c.nodes, c.rate = nodes, rate
-	c.partitions, c.producers = cmp.Or(c.partitions, cloudPartitions), cmp.Or(c.producers, cloudProducers)
-	c.readAheadKiB, c.fileSystem = cmp.Or(c.readAheadKiB, smallReadAhead), cmp.Or(c.fileSystem, o.fileSystem, volume.XFS)
 	load, family := fmt.Sprintf("%dn-%s", nodes, c.name), ""
 	if rate > 0 {
 		c.name, c.about, family = fmt.Sprintf("%s-%g", load, rate), fmt.Sprintf("%g MB/s, %s", math.Round(100*rate/o.slow)/100, c.about), "offered MB/s of "+load
 	} else {
 		c.name, c.about = load+"-max", "the highest rate, "+c.about
 	}
+	return c.complete(o, testCase{metrics: c.metrics(), family: family, at: rate / o.slow})
+}
+
+// complete fills in what a case leaves to the flags and the defaults, and gives it a result with those figures.
+func (c cloudCase) complete(o *cloudOptions, figures testCase) *cloudCase {
+	c.partitions, c.producers = cmp.Or(c.partitions, cloudPartitions), cmp.Or(c.producers, cloudProducers)
+	c.readAheadKiB, c.fileSystem = cmp.Or(c.readAheadKiB, smallReadAhead), cmp.Or(c.fileSystem, o.fileSystem, volume.XFS)
+	c.slow = cmp.Or(c.slow, o.slow)
+	c.limits = cmp.Or(c.limits, volume.Slowed(c.slow))
 	if o.fileSystem != "" {
 		c.about += ", " + string(o.fileSystem)
 	}
-	if o.slow != 1 {
-		c.about += fmt.Sprintf(", slowed %g times", o.slow)
+	if c.slow != 1 {
+		c.about += fmt.Sprintf(", slowed %g times", c.slow)
 	}
-	c.result = newResult(&testCase{name: c.name, about: c.about, metrics: c.metrics(), family: family, at: rate / o.slow})
+	figures.name, figures.about = c.name, c.about
+	c.result = newResult(&figures)
 	return &c
 }
 

@@ -5,6 +5,7 @@ import (
 	"io"
 	"math"
 	"strings"
+	"time"
 
 	"ottla/bench/volume"
 )
@@ -27,6 +28,8 @@ type cloudSample struct {
 	whole                    []volume.Counters
 	wholeBytes, wholeSeconds float64
 	background               progress
+	// waits has the median time of each of timedCalls.
+	waits []time.Duration
 }
 
 // busiest returns the largest value among the volumes.

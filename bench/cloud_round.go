@@ -28,10 +28,14 @@ func (b *cloudBroker) measure(c *cloudCase, k kind) (sample, error) {
 		return sample{}, err
 	}
 	before, err := b.operations()
-	if err = cmp.Or(err, b.limit(b.options.cloud.slow)); err != nil {
+	if err = cmp.Or(err, b.limit(c.limits)); err != nil {
 		return sample{}, err
 	}
-	s, err := b.round(c, k, work)
+	round := b.round
+	if c.perfTest {
+		round = b.perfTestRound
+	}
+	s, err := round(c, k, work)
 	if err = cmp.Or(err, b.limit(volume.Lifted)); err != nil {
 		return s, err
 	}
@@ -43,29 +47,47 @@ func (b *cloudBroker) measure(c *cloudCase, k kind) (sample, error) {
 	return s, err
 }
 
+// task is work of the measured time, with which its context ends. It fills in its own part of the sample.
+type task func(measured context.Context, s *cloudSample) error
+
 // prepare leaves nothing dirty, so that a round pays only for its own writes.
-func (b *cloudBroker) prepare(c *cloudCase) (work *background, err error) {
+func (b *cloudBroker) prepare(c *cloudCase) (work task, err error) {
 	if err := b.eachVolume(func(v *volume.Volume) error { return v.SetReadAhead(c.readAheadKiB) }); err != nil {
 		return nil, err
 	}
 	if err := b.createKeyedTopic(keyedTopic, c.partitions, c.topic); err != nil {
 		return nil, err
 	}
-	if c.beside != nil {
-		if work, err = c.beside(b); err != nil {
-			return nil, err
-		}
+	switch {
+	case c.beside != nil:
+		work, err = b.prepareBackground(c)
+	case c.waits:
+		work, err = b.prepareCalls()
+	}
+	if err != nil {
+		return nil, err
 	}
 	return work, b.eachVolume(syncVolume)
 }
 
+func (b *cloudBroker) prepareBackground(c *cloudCase) (task, error) {
+	work, err := c.beside(b)
+	return func(measured context.Context, s *cloudSample) (err error) {
+		s.background, err = work.run(measured)
+		return err
+	}, err
+}
+
 // round runs the load, and beside it all that belongs to the measured time.
-func (b *cloudBroker) round(c *cloudCase, k kind, work *background) (s sample, err error) {
+func (b *cloudBroker) round(c *cloudCase, k kind, work task) (s sample, err error) {
 	began, d := time.Now(), b.options.duration
-	from := began.Add(leadIn(d))
-	load := keyedLoad{addr: b.addr, producers: c.producers, rate: c.rate, shape: c.shape, slow: b.options.cloud.slow, from: from, to: from.Add(d)}
+	from, to := began.Add(leadIn(d)), began.Add(leadIn(d)+d)
+	load := keyedLoad{addr: b.addr, producers: c.producers, rate: c.rate, shape: c.shape, slow: c.slow, from: from, to: to}
+	if c.idle {
+		load.to = from
+	}
 	group, ctx := errgroup.WithContext(b.ctx)
-	measured, cancel := context.WithDeadline(ctx, load.to)
+	measured, cancel := context.WithDeadline(ctx, to)
 	defer cancel()
 	var seen keyedResult
 	group.Go(func() (err error) {
@@ -86,11 +108,7 @@ func (b *cloudBroker) round(c *cloudCase, k kind, work *background) (s sample, e
 			return do()
 		})
 	}
-	if writeBackIsLate() {
-		for _, v := range b.volumes {
-			group.Go(func() error { return writeBack(measured, v.Dir) })
-		}
-	}
+	b.addWriteBack(measured, group)
 	if err := group.Wait(); err != nil {
 		return s, err
 	}
@@ -103,21 +121,27 @@ func (b *cloudBroker) round(c *cloudCase, k kind, work *background) (s sample, e
 	s.loaded = loaded{Seconds: d.Seconds(), Bytes: seen.measured, LatencyMs: percentiles{P50: seen.quantile(0.5), P99: seen.quantile(0.99)}}
 	s.cloud.maxMs, s.cloud.wholeBytes, s.cloud.wholeSeconds = seen.quantile(1), seen.total, (leadIn(d) + d).Seconds()
 	s.cloud.slow, s.cloud.keyedCounts = load.slow, seen.keyedCounts
-	s.cloud.changes, err = changesIn(b.dirs, began, load.to)
+	s.cloud.changes, err = changesIn(b.dirs, began, to)
 	return s, err
 }
 
+// addWriteBack runs writeBack for each volume until ctx ends, if the kernel would begin too late.
+func (b *cloudBroker) addWriteBack(ctx context.Context, group *errgroup.Group) {
+	if writeBackIsLate() {
+		for _, v := range b.volumes {
+			group.Go(func() error { return writeBack(ctx, v.Dir) })
+		}
+	}
+}
+
 // tasks returns what begins with the measured time. Each fills in its own part of s.
-func (b *cloudBroker) tasks(measured context.Context, c *cloudCase, k kind, work *background, s *sample) []func() error {
+func (b *cloudBroker) tasks(measured context.Context, c *cloudCase, k kind, work task, s *sample) []func() error {
 	list := []func() error{func() error { return b.observeMachine(measured, &s.cloud) }}
 	if !c.restarts {
 		list = append(list, func() error { return b.observeCPU(measured, s) })
 	}
 	if work != nil {
-		list = append(list, func() (err error) {
-			s.cloud.background, err = work.run(measured)
-			return err
-		})
+		list = append(list, func() error { return work(measured, &s.cloud) })
 	}
 	if c.event != nil {
 		list = append(list, func() (err error) {

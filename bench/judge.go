@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os/exec"
 	"regexp"
@@ -29,10 +30,14 @@ func judges() []*testCase {
 	}
 }
 
-// tool runs one of Kafka's classes and returns its output.
 func (c *ownCase) tool(class string, args ...string) (string, error) {
-	argv := append([]string{"-Xmx512m", "-cp", target.Jars(c.scope), "org.apache.kafka.tools." + class}, args...)
-	out, err := exec.CommandContext(c.ctx, "java", argv...).CombinedOutput()
+	return kafkaTool(c.ctx, target.Jars(c.scope), class, args...)
+}
+
+// kafkaTool runs one of Kafka's classes and returns its output.
+func kafkaTool(ctx context.Context, jars, class string, args ...string) (string, error) {
+	argv := append([]string{"-Xmx512m", "-cp", jars, "org.apache.kafka.tools." + class}, args...)
+	out, err := exec.CommandContext(ctx, "java", argv...).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w: %s", class, err, out)
 	}

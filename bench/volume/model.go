@@ -24,6 +24,23 @@ const (
 	sizeBytes       = 64 << 30
 )
 
+// Limits say how fast a volume is.
+type Limits struct {
+	OperationsPerSecond, BytesPerSecond float64
+	Latency, Burst                      time.Duration
+}
+
+// Lifted makes a volume as fast as the machine, to prepare a measurement quickly.
+var Lifted = Limits{}
+
+// Slowed returns the limits of gp3 with all their times multiplied by a factor.
+func Slowed(factor float64) Limits {
+	return Limits{
+		OperationsPerSecond: OperationsPerSecond / factor, BytesPerSecond: BytesPerSecond / factor,
+		Latency: time.Duration(factor * float64(latency)), Burst: time.Duration(factor * float64(burst)),
+	}
+}
+
 // Counters are the operations that a volume has completed.
 type Counters struct {
 	Reads, BytesRead, Writes, BytesWritten float64
@@ -42,7 +59,7 @@ func (c Counters) BusySeconds() float64 {
 // queue serves operations in the order of their arrival.
 type queue struct {
 	mu                sync.Mutex
-	slow              float64   // how many times slower than the limits; 0: they are lifted
+	limits            Limits
 	operations, bytes time.Time // when each limit has allowed all operations so far
 	counters          Counters
 }
@@ -51,15 +68,16 @@ type queue struct {
 func (q *queue) admit(now time.Time, n int) time.Time {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.slow == 0 {
+	if q.limits == Lifted {
 		return now
 	}
-	q.operations = later(q.operations, now.Add(-q.slowed(burst))).Add(q.slowed(time.Second / OperationsPerSecond))
-	q.bytes = later(q.bytes, now.Add(-q.slowed(burst))).Add(q.slowed(time.Duration(n) * time.Second / BytesPerSecond))
-	return later(now, later(q.operations, q.bytes)).Add(q.slowed(latency))
+	saved := now.Add(-q.limits.Burst)
+	q.operations = later(q.operations, saved).Add(seconds(1 / q.limits.OperationsPerSecond))
+	q.bytes = later(q.bytes, saved).Add(seconds(float64(n) / q.limits.BytesPerSecond))
+	return later(now, later(q.operations, q.bytes)).Add(q.limits.Latency)
 }
 
-func (q *queue) slowed(d time.Duration) time.Duration { return time.Duration(q.slow * float64(d)) }
+func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
 func later(a, b time.Time) time.Time {
 	if a.After(b) {
@@ -76,10 +94,10 @@ func (q *queue) count(operations, bytes *float64, n int) {
 }
 
 // limit applies or lifts the limits.
-func (q *queue) limit(slow float64) {
+func (q *queue) limit(l Limits) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.slow = slow
+	q.limits = l
 }
 
 func (q *queue) completed() Counters {

@@ -12,19 +12,20 @@ func TestQueue(t *testing.T) {
 	now := time.Now()
 	for _, c := range []struct {
 		name              string
-		slow              float64
+		limits            Limits
 		operations, bytes int
 		want              time.Duration
 	}{
-		{"below the limits", 1, 10, 4 << 10, time.Millisecond},
-		{"operations", 1, 6000, 4 << 10, 1901 * time.Millisecond},
-		{"bandwidth", 1, 1000, 256 << 10, 1901 * time.Millisecond},
-		{"slow, below the limits", 6, 10, 4 << 10, 6 * time.Millisecond},
-		{"slow operations", 6, 1000, 4 << 10, 1406 * time.Millisecond},
-		{"slow bandwidth", 6, 1000, 256 << 10, 11406 * time.Millisecond},
+		{"below the limits", Slowed(1), 10, 4 << 10, time.Millisecond},
+		{"operations", Slowed(1), 6000, 4 << 10, 1901 * time.Millisecond},
+		{"bandwidth", Slowed(1), 1000, 256 << 10, 1901 * time.Millisecond},
+		{"slow, below the limits", Slowed(6), 10, 4 << 10, 6 * time.Millisecond},
+		{"slow operations", Slowed(6), 1000, 4 << 10, 1406 * time.Millisecond},
+		{"slow bandwidth", Slowed(6), 1000, 256 << 10, 11406 * time.Millisecond},
+		{"a latency of its own", Limits{3000, BytesPerSecond, 20 * time.Millisecond, burst}, 6000, 4 << 10, 1920 * time.Millisecond},
 		{"lifted", Lifted, 6000, 256 << 10, 0},
 	} {
-		q := queue{slow: c.slow}
+		q := queue{limits: c.limits}
 		var last time.Time
 		for range c.operations {
 			last = q.admit(now, c.bytes)
@@ -36,7 +37,7 @@ func TestQueue(t *testing.T) {
 }
 
 func TestSmallOperationWaitsBehindLargeOnes(t *testing.T) {
-	now, q := time.Now(), queue{slow: 1}
+	now, q := time.Now(), queue{limits: Slowed(1)}
 	for range 500 {
 		q.admit(now, 256<<10)
 	}

@@ -61,8 +61,8 @@ func (s *server) answer(dir string) error {
 		if err := in.Decode(&r); err != nil {
 			return err
 		}
-		if r.Slow != nil {
-			s.device.queue.limit(*r.Slow)
+		if r.Limits != nil {
+			s.device.queue.limit(*r.Limits)
 		}
 		if r.ReadAheadKiB > 0 {
 			if err := os.WriteFile(s.setting("read_ahead_kb"), []byte(strconv.Itoa(r.ReadAheadKiB)), 0); err != nil {

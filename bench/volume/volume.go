@@ -35,7 +35,7 @@ type Volume struct {
 
 // request changes the settings that it names.
 type request struct {
-	Slow         *float64
+	Limits       *Limits
 	ReadAheadKiB int
 }
 
@@ -78,12 +78,9 @@ func (v *Volume) ask(r request) (answer response, err error) {
 	return answer, nil
 }
 
-// Lifted is the argument of Limit that lifts the limits, to prepare a measurement quickly.
-const Lifted = 0
-
-// Limit applies the limits and the latency. All times of the model are multiplied by slow.
-func (v *Volume) Limit(slow float64) error {
-	_, err := v.ask(request{Slow: &slow})
+// Limit applies limits to the operations that arrive from now on.
+func (v *Volume) Limit(l Limits) error {
+	_, err := v.ask(request{Limits: &l})
 	return err
 }
 
