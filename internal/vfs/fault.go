@@ -211,6 +211,9 @@ func (f *Fault) OpenFile(name string, flag int, perm fs.FileMode) (File, error) 
 	if err != nil {
 		return nil, err
 	}
+	if direct, ok := file.(directFile); ok {
+		return faultDirectFile{&faultFile{File: direct.memFile, fault: f}, direct}, nil
+	}
 	return &faultFile{File: file, fault: f}, nil
 }
 

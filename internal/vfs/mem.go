@@ -228,7 +228,11 @@ func (m *Mem) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	}
 	n.handles++
 	writable := flag&(os.O_WRONLY|os.O_RDWR) != 0
-	return &memFile{fs: m, node: n, name: name, writable: writable, readable: flag&os.O_WRONLY == 0, reported: n.content.losses}, nil
+	f := &memFile{fs: m, node: n, name: name, writable: writable, readable: flag&os.O_WRONLY == 0, reported: n.content.losses}
+	if flag&Direct != 0 {
+		return directFile{f}, nil
+	}
+	return f, nil
 }
 
 func (m *Mem) open(name string, flag int, perm fs.FileMode) (*memNode, error) {
