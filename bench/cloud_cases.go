@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"ottla/bench/volume"
 )
@@ -34,6 +35,8 @@ type cloudCase struct {
 	cluster, bucket bool
 	// waits times single calls beside the load. idle ends the load when the measured time begins.
 	waits, idle bool
+	// leadIn replaces the time that follows from the length of the round; 0: it does not.
+	leadIn time.Duration
 	// perfTest runs Kafka's producer test as the load.
 	perfTest bool
 

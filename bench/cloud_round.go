@@ -81,7 +81,8 @@ func (b *cloudBroker) prepareBackground(c *cloudCase) (task, error) {
 // round runs the load, and beside it all that belongs to the measured time.
 func (b *cloudBroker) round(c *cloudCase, k kind, work task) (s sample, err error) {
 	began, d := time.Now(), b.options.duration
-	from, to := began.Add(leadIn(d)), began.Add(leadIn(d)+d)
+	from := began.Add(cmp.Or(c.leadIn, leadIn(d)))
+	to := from.Add(d)
 	load := keyedLoad{addr: b.addr, producers: c.producers, rate: c.rate, shape: c.shape, slow: c.slow, from: from, to: to}
 	if c.idle {
 		load.to = from
@@ -119,7 +120,7 @@ func (b *cloudBroker) round(c *cloudCase, k kind, work task) (s sample, err erro
 		s.cloud.eventSeconds = (c.shape.end - 1) * d.Seconds() / sixths
 	}
 	s.loaded = loaded{Seconds: d.Seconds(), Bytes: seen.measured, LatencyMs: percentiles{P50: seen.quantile(0.5), P99: seen.quantile(0.99)}}
-	s.cloud.maxMs, s.cloud.wholeBytes, s.cloud.wholeSeconds = seen.quantile(1), seen.total, (leadIn(d) + d).Seconds()
+	s.cloud.maxMs, s.cloud.wholeBytes, s.cloud.wholeSeconds = seen.quantile(1), seen.total, to.Sub(began).Seconds()
 	s.cloud.slow, s.cloud.keyedCounts = load.slow, seen.keyedCounts
 	s.cloud.changes, err = changesIn(b.dirs, began, to)
 	return s, err

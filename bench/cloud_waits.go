@@ -13,6 +13,8 @@ const (
 	// slowWrite is the latency of the volumes in the cases that count writes. The CPU and the network
 	// take little time beside it, so the time of a call tells for how many writes in a row it has waited.
 	slowWrite = 20 * time.Millisecond
+	// slowLeadIn lets Ottla finish its journal before the first call. On these volumes that takes about ten seconds.
+	slowLeadIn = 15 * time.Second
 	// The other producers offer few bytes, but so many requests that each node is nearly always flushing.
 	otherProducers, otherPartitions, otherRate = 16, 30, 0.3
 )
@@ -32,7 +34,7 @@ func waitsCases(o *cloudOptions) (list []*cloudCase) {
 			c := cloudCase{
 				name:  fmt.Sprintf("%dn-waits-%s-%g", clusterNodes, name, operations),
 				about: fmt.Sprintf("single calls %s, %v a write, %g operations a second", about, slowWrite, operations),
-				nodes: clusterNodes, limits: limits, slow: 1, waits: true, idle: idle,
+				nodes: clusterNodes, limits: limits, slow: 1, leadIn: slowLeadIn, waits: true, idle: idle,
 				producers: otherProducers, partitions: otherPartitions, rate: otherRate,
 			}
 			list = append(list, c.complete(o, testCase{metrics: waitsMetrics(idle)}))
