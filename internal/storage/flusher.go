@@ -19,14 +19,17 @@ import (
 // a timer, and a single append waits for a single flush.
 //
 //  1. Take the queue and capture the state of each log: end offset, dirty segments,
-//     generation.
+//     generation. A log is in one round at a time.
 //  2. Write small appends to the journal. Sync the other logs: a few by fdatasync, several at once;
 //     many by one syncfs (ottla.flush.method). That is one commit of the file system. It is avoided if
 //     it would also write much that no acknowledgement waits for.
 //  3. Record for each log what is durable now, unless it was truncated meanwhile. Notify its owner
 //     without holding a lock of that log.
-//  4. Wake appenders that were faster than the disk. Unflushed data is at most
+//  4. Wake those who wait for that log (flusher_queue.go). Unflushed data is at most
 //     the limit of flusher_limit.go, plus one batch per appender.
+//
+// The next round does not wait for the last few calls of fdatasync, so one slow file delays only its own
+// log. It waits while many remain: the disk is busy then, and larger rounds cost it less.
 //
 // Rejected: one flusher per log. It needs as many commits as there are logs. Also rejected: a delay to
 // collect more appends. It slows down a single producer, and with many producers a round collects
@@ -57,17 +60,18 @@ type flusher struct {
 	// serial flushes one log at a time, for tests that count I/Os.
 	serial bool
 
-	// mu guards the fields up to ended, and Log.queued.
+	// mu guards the fields up to ended, and Log.inFlusher.
 	mu sync.Mutex
 	// queue has the logs of the next round.
 	queue []*Log
 	// spare is the queue of the previous round, for reuse.
 	spare []*Log
-	// bytes is the size of the appends that wait for the next round. Fetchers do not add to it.
-	bytes int64
-	// taken is the size of the appends that the running round flushes, counted in the same way.
-	taken int64
-	// limit is the sum of bytes and taken above which an append waits for its round.
+	// taken is the number of logs that rounds have taken, and have yet to flush.
+	taken int
+	// unflushed is the size of the appends to the queued and the taken logs. A fetcher that waits for
+	// its flush does not add to it.
+	unflushed int64
+	// limit is the value of unflushed above which an append waits for its flush.
 	limit int64
 	// fetchers is the number of calls of FlushFetched that wait for a round.
 	fetchers int
@@ -75,11 +79,11 @@ type flusher struct {
 	sharedAt time.Time
 	// all asks the next round to sync every dirty log, queued or not.
 	all bool
+	// allBegun and allDone count such rounds.
+	allBegun, allDone int64
 	// begun counts the rounds that have begun.
 	begun int64
-	// done counts the rounds that have ended.
-	done int64
-	// settled is signaled when a round ends.
+	// settled is signaled when a round has flushed some of its logs.
 	settled sync.Cond
 	// ended is true once the flusher stops. Nobody waits for a round from then on.
 	ended bool
@@ -125,72 +129,13 @@ func (f *flusher) syncers() []*vfs.Syncer {
 	return []*vfs.Syncer{&f.syncer, &f.saveSyncer, &f.journaledSyncer, &f.behindSyncer}
 }
 
-// add queues a log for the next round.
-func (f *flusher) add(l *Log) {
-	f.mu.Lock()
-	f.enqueue(l)
-	f.mu.Unlock()
-	xsync.Signal(f.wake)
-}
-
-// enqueue adds a log to the queue. The caller holds mu.
-func (f *flusher) enqueue(l *Log) {
-	if !l.queued {
-		l.queued = true
-		f.queue = append(f.queue, l)
-	}
-}
-
-// flushDirty waits for a round that flushes every dirty log of the dir, also those that requested no
-// flush, because each of them keeps a file open. The caller holds no lock.
-func (f *flusher) flushDirty() {
-	if f.serial {
-		return // the caller itself does the rounds
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.all = true
-	f.awaitRound()
-}
-
-// FlushFetched flushes logs of one dir of a Manager in one round, and waits for it. It skips logs whose
-// records count without a flush. FlushedOffset then shows the result. Rejected: a request for a flush
-// with each append. The first log would get a round of its own.
-func FlushFetched(logs []*Log) {
-	if logs = durableOf(logs); len(logs) == 0 {
-		return
-	}
-	f := logs[0].dir.flusher
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, l := range logs {
-		f.enqueue(l)
-	}
-	f.fetchers++
-	f.awaitRound()
-	f.fetchers--
-}
-
-// awaitRound waits for the end of a round that begins after the call. The caller
-// holds mu.
-func (f *flusher) awaitRound() {
-	xsync.Signal(f.wake)
-	for next := f.begun + 1; f.done < next && !f.ended && f.dir.failed() == nil; {
-		f.settled.Wait()
-	}
-}
-
-// busy tells whether a round runs, or logs wait for one.
-func (f *flusher) busy() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.begun > f.done || len(f.queue) > 0
-}
-
 // start starts the flushing, which continues until end.
 func (f *flusher) start() {
 	f.started.Store(true)
-	f.onSignal(f.wake, f.round)
+	f.onSignal(f.wake, func() {
+		f.beginRound(f.running.Go)
+		f.awaitTaken(syncfsLogs - 1)
+	})
 	f.onSignal(f.dir.background.wake, f.dir.background.round)
 	if j := f.dir.journal; j != nil {
 		f.onSignal(j.wake, j.maintain)
@@ -210,7 +155,7 @@ func (f *flusher) onSignal(wake <-chan struct{}, do func()) {
 	})
 }
 
-// end waits for the current round. Queued logs stay dirty.
+// end waits for the running rounds. Queued logs stay dirty.
 func (f *flusher) end() {
 	close(f.stop)
 	f.mu.Lock()
@@ -231,45 +176,92 @@ func (f *flusher) close() (err error) {
 	return err
 }
 
-// round flushes the queued logs. An error takes the dir offline, which informs the
-// owners.
-func (f *flusher) round() {
-	logs, all := f.take()
-	start := f.dir.env.now()
-	timed, durable := timedFlush{}, slices.ContainsFunc(logs, (*Log).durable)
-	if durable {
-		timed = f.dir.flushes.begin(start)
+// runningRound is a round that has begun.
+type runningRound struct {
+	number int64
+	// all is true if the round syncs every dirty log.
+	all   bool
+	empty bool
+	start time.Time
+	// timed is nil unless the round has a durable log.
+	timed *timedFlush
+}
+
+// round flushes the queued logs in the caller's goroutine.
+func (f *flusher) round() { f.beginRound(func(syncs func()) { syncs() }) }
+
+// beginRound flushes the queued logs, but passes the calls of fdatasync to detach. An error takes the dir
+// offline, which informs the owners.
+func (f *flusher) beginRound(detach func(syncs func())) {
+	r, logs := f.take()
+	defer f.reuse(logs)
+	r.start, r.empty = f.dir.env.now(), len(logs) == 0
+	if slices.ContainsFunc(logs, (*Log).durable) {
+		r.timed = new(f.dir.flushes.begin(r.start))
 	}
-	rest := logs
-	if !all { // a round of all logs must sync them, or their files would stay open
-		rest = f.dir.journal.flush(logs)
+	flushed, rest := logs[:0], logs
+	if !r.all { // a round of all logs must sync them, or their files would stay open
+		flushed, rest = f.dir.journal.flush(logs)
 	}
-	began := f.dir.env.now()
-	if all && f.bulk(len(rest)) || f.usesSyncfs(rest) {
+	if len(rest) == 0 {
+		f.endRound(r, flushed)
+		return
+	}
+	f.release(r.number, flushed...)
+	switch began := f.dir.env.now(); {
+	case r.all && f.bulk(len(rest)) || f.usesSyncfs(rest):
 		f.flushTogether(iosched.Flush, rest, f.syncer)
-	} else {
-		f.flushEach(rest)
+		f.reportSyncs(began, rest)
+		f.endRound(r, rest)
+	case r.all:
+		f.syncEach(r, rest)
+	default:
+		own := slices.Clone(rest)
+		detach(func() { f.syncEach(r, own) })
 	}
-	if slices.ContainsFunc(rest, (*Log).durable) {
-		f.report(began)
-	}
+}
+
+// syncEach ends a round with an fdatasync for each log.
+func (f *flusher) syncEach(r runningRound, logs []*Log) {
+	began := f.dir.env.now()
+	f.dir.count(iosched.Flush, logs)
+	var ended counter
+	parallel(len(logs), f.width(), func(i int) {
+		_ = logs[i].Flush()
+		if ended.take() < len(logs)-1 {
+			f.release(r.number, logs[i])
+			return
+		}
+		f.reportSyncs(began, logs)
+		f.endRound(r, logs[i:i+1])
+	})
+}
+
+// endRound measures a round, and releases its last logs.
+func (f *flusher) endRound(r runningRound, last []*Log) {
 	ended := f.dir.env.now()
-	if durable {
-		f.dir.flushes.end(timed, ended)
+	if r.timed != nil {
+		f.dir.flushes.end(*r.timed, ended)
 	}
-	if len(logs) > 0 {
-		f.dir.env.metrics.Flush.Observe(ended.Sub(start))
+	if !r.empty {
+		f.dir.env.metrics.Flush.Observe(ended.Sub(r.start))
 	}
-	clear(logs)
 	f.mu.Lock()
-	f.adaptLimit(start, ended)
-	f.spare, f.taken = logs[:0], 0
-	f.done++
-	if j := f.dir.journal; j != nil && len(f.queue) == 0 {
+	defer f.mu.Unlock()
+	f.adaptLimit(r.start, ended)
+	if r.all {
+		f.allDone++
+	}
+	f.releaseHeld(r.number, last)
+	if j := f.dir.journal; j != nil && f.idle() {
 		j.bypassed.Store(false)
 	}
-	f.mu.Unlock()
-	f.settled.Broadcast()
+}
+
+func (f *flusher) reportSyncs(began time.Time, logs []*Log) {
+	if slices.ContainsFunc(logs, (*Log).durable) {
+		f.report(began)
+	}
 }
 
 // report tells the scheduler the time since a write or sync began. Reporting the whole
@@ -278,34 +270,6 @@ func (f *flusher) report(began time.Time) {
 	if f.started.Load() {
 		f.dir.disk.Flushed(f.dir.env.now().Sub(began))
 	}
-}
-
-// take begins a round, and returns its logs. If flushDirty has asked for it, all is true and the logs
-// include every dirty one.
-func (f *flusher) take() (logs []*Log, all bool) {
-	f.mu.Lock()
-	f.begun++
-	all = f.all
-	f.all = false
-	f.mu.Unlock()
-	var others []*Log
-	if all {
-		others = slices.DeleteFunc(f.dir.manager.list(f.dir), func(l *Log) bool { return !l.dirty() })
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	logs = f.queue
-	for _, l := range others {
-		if !l.queued {
-			logs = append(logs, l)
-		}
-	}
-	f.queue, f.spare = f.spare[:0], nil
-	f.taken, f.bytes = f.bytes, 0
-	for _, l := range logs {
-		l.queued = false
-	}
-	return logs, all
 }
 
 // bulk tells whether the flush method allows a syncfs for n logs.
@@ -354,11 +318,6 @@ func (f *flusher) leftDirty() (journaled, bytes int64) {
 		return j.listed.Load(), bytes + j.unsynced.Load()
 	}
 	return 0, bytes
-}
-
-func (f *flusher) flushEach(logs []*Log) {
-	f.dir.count(iosched.Flush, logs)
-	parallel(len(logs), f.width(), func(i int) { _ = logs[i].Flush() })
 }
 
 func (f *flusher) flushTogether(kind iosched.Kind, logs []*Log, syncer vfs.Syncer) {

@@ -1,10 +1,6 @@
 package storage
 
-import (
-	"time"
-
-	"ottla/internal/xsync"
-)
+import "time"
 
 const (
 	// unflushedMax limits the unflushed bytes that producers append to a dir. Otherwise those with
@@ -30,17 +26,12 @@ const (
 // until its own are flushed. The caller holds no lock.
 func (f *flusher) appended(l *Log, bytes int64) {
 	f.mu.Lock()
-	f.bytes += bytes
-	f.enqueue(l)
-	own := f.begun + 1
-	f.mu.Unlock()
-	xsync.Signal(f.wake)
+	defer f.mu.Unlock()
+	f.enqueue(l, bytes)
 	if f.serial {
 		return // the caller itself does the rounds
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for f.bytes+f.taken > f.limit && f.done < own && !f.ended && f.dir.failed() == nil {
+	for own := f.begun + 1; f.unflushed > f.limit && l.inFlusher.flushedIn < own && f.works(); {
 		f.settled.Wait()
 	}
 }

@@ -40,7 +40,7 @@ type journal struct {
 	// costlyCommits is true if the sync of a grown file also writes to all other grown files; see vfs.Usage.
 	costlyCommits atomic.Bool
 	// bypassed becomes true when a round syncs segments because that costs less than the journal.
-	// It becomes false when a round prefers the journal again, or the flusher's queue is empty.
+	// It becomes false when a round prefers the journal again, or the flusher is idle.
 	bypassed atomic.Bool
 	// listed is len(logs).
 	listed atomic.Int64

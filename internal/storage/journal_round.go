@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"slices"
 	"time"
 
 	"ottla/internal/record"
@@ -23,18 +22,18 @@ type journalJob struct {
 	newFolder bool
 }
 
-// flush writes the logs that suit the journal to it, and notifies their owners. It returns the logs
-// that the round must still sync, in the memory of logs. It writes none if syncs cost less. j may be
-// nil.
-func (j *journal) flush(logs []*Log) (others []*Log) {
+// flush writes the logs that suit the journal to it, and notifies their owners. It returns these logs, in
+// the memory of logs, and the others, which the round must still sync. It writes none if syncs cost less.
+// j may be nil.
+func (j *journal) flush(logs []*Log) (flushed, others []*Log) {
 	if j == nil {
-		return logs
+		return nil, logs
 	}
-	// The last round may have included the append that queued a log.
-	logs = slices.DeleteFunc(logs, (*Log).reportIfFlushed)
-	others, jobs := logs[:0], j.jobs[:0]
+	flushed, jobs := logs[:0], j.jobs[:0]
 	for _, l := range logs {
-		if job, ok := l.beginJournalJob(); ok {
+		if l.reportIfFlushed() { // the last round may have included the append that queued it
+			flushed = append(flushed, l)
+		} else if job, ok := l.beginJournalJob(); ok {
 			jobs = append(jobs, job)
 		} else {
 			others = append(others, l)
@@ -44,13 +43,16 @@ func (j *journal) flush(logs []*Log) (others []*Log) {
 	if !j.bypasses(jobs, others) && !j.dir.flusher.usesSyncfs(others) { // a syncfs of the others would write the jobs too
 		rest = j.writeFrames(jobs)
 	}
+	for i := range len(jobs) - len(rest) {
+		flushed = append(flushed, jobs[i].log)
+	}
 	for i := range rest {
 		rest[i].finish(false)
 		others = append(others, rest[i].log)
 	}
 	clear(jobs)
 	j.jobs = jobs
-	return others
+	return flushed, others
 }
 
 // writeFrames makes jobs durable, and notifies their owners. It returns the jobs that the journal cannot take.

@@ -150,8 +150,8 @@ type Log struct {
 	entries journalEntries
 	// listed is true if Manager.list returns the log. It is guarded by Manager.mu.
 	listed bool
-	// queued is true while the log is in the flusher's queue. It is guarded by flusher.mu.
-	queued bool
+	// inFlusher is the log's place in the rounds of the flusher. It is guarded by flusher.mu.
+	inFlusher flusherPlace
 	// inBackground has a bit for each list of background that has the log. It is guarded by background.mu.
 	inBackground uint8
 }
