@@ -51,9 +51,12 @@ func (h *Handler) apiVersions(_ context.Context, r *Request) (Reply, error) {
 	}
 	resp.SupportedFeatures = supportedFeatures(version)
 	h.finalizedFeatures(resp)
-	if version >= 3 && h.Clock != nil {
-		if _, asked := r.privateTag(req, protocol.ClockTag); asked {
+	if version >= 3 {
+		if _, asked := r.privateTag(req, protocol.ClockTag); asked && h.Clock != nil {
 			resp.UnknownTags.Set(protocol.ClockTag, h.Clock())
+		}
+		if _, asked := r.privateTag(req, protocol.ReadAheadTag); asked {
+			resp.UnknownTags.Set(protocol.ReadAheadTag, nil)
 		}
 	}
 	return respond(r, resp), nil

@@ -51,7 +51,9 @@ func Served(ready, current <-chan struct{}) []Endpoint {
 	private := func(key int16, on Listeners, maxFrame int32, handle Handle) Endpoint {
 		return Endpoint{Key: key, Name: protocol.APIName(key), Listeners: on, MaxFrame: maxFrame, Service: Service{Plain, handle}}
 	}
-	return append(table,
+	flushReport := private(protocol.FlushReport, OnBroker, listFrame, (*Handler).flushReport)
+	flushReport.Kind = Pipelined // it must pass the fetch that waits
+	return append(table, flushReport,
 		private(protocol.ServiceRequest, OnBroker|OnController, listFrame, byListener(ready, current, (*Handler).opaque, (*Handler).opaque)),
 		private(protocol.TierRequest, OnBroker, listFrame, (*Handler).opaque),
 		private(protocol.BackupRequest, OnBroker|OnController, listFrame, byListener(ready, current, (*Handler).opaque, (*Handler).opaque)),

@@ -21,6 +21,8 @@ type followerFetch struct {
 	session *replication.FollowerSession
 	metrics *metrics.Replication
 	reply   Reply
+	// waitingReply is reply for a request that waits beside the follower's reports.
+	waitingReply Reply
 
 	version  int16
 	response protocol.FetchResponse
@@ -37,12 +39,29 @@ func (h *Handler) fetchForFollower(ctx context.Context, r *Request, req *protoco
 	if f == nil {
 		f = &followerFetch{session: h.Followers.NewSession(), metrics: h.Followers.Metrics}
 		f.reply = Reply{Encode: f.encode, Release: f.release}
+		f.waitingReply = Reply{Encode: f.encode, Release: f.release, Wait: func() { f.session.Wait(ctx) }}
 		r.Session.follower = f
 		context.AfterFunc(ctx, f.session.Close)
 	}
 	err := f.session.Fetch(ctx, req)
 	f.version, f.response.Error = r.Header.Version, code(err)
+	switch {
+	case f.response.Error != protocol.None || !f.session.MustWait():
+	case f.session.ReadsAhead():
+		return f.waitingReply, nil
+	default:
+		f.session.Wait(ctx)
+	}
 	return f.reply, nil
+}
+
+// flushReport takes the offsets that a follower has flushed since its last Fetch. The rights were checked
+// with that Fetch.
+func (*Handler) flushReport(_ context.Context, r *Request) (Reply, error) {
+	if r.Session.follower == nil {
+		return Reply{}, errors.New("a FlushReport without an accepted Fetch of a follower")
+	}
+	return Reply{None: true}, protocol.ReadFlushReport(r.Body, r.Session.follower.session.Report)
 }
 
 func (f *followerFetch) release() {

@@ -266,6 +266,9 @@ func (f *flight) end() ([]byte, error) {
 	if f.reply.Done != nil {
 		<-f.reply.Done
 	}
+	if f.reply.Wait != nil {
+		f.reply.Wait()
+	}
 	defer f.drop()
 	if f.reply.Encode == nil {
 		return nil, nil

@@ -20,6 +20,10 @@ type Reply struct {
 	// API, the next request of the same API is handled during the wait. Other APIs block
 	// their connection.
 	Done <-chan struct{}
+	// Wait, if set, takes the place of Done: the reply can be sent when it has returned. The server calls
+	// it once, in another goroutine, and handles the requests of Pipelined APIs meanwhile. It must return
+	// when the handler's context is done.
+	Wait func()
 	// Encode appends the response body to dst. It runs after Done, in any goroutine, when
 	// the request's Body is no longer valid. An error closes the connection after the
 	// earlier replies are sent. Encode is nil if None is set and nothing can fail.

@@ -81,7 +81,7 @@ func Throttled(table []Endpoint) []Endpoint {
 // reads nothing from the connection for that time (KIP-219).
 func throttling(e *Endpoint) Handle {
 	key, handle := kmsg.Key(e.Key), e.Handle
-	if slices.Contains(unthrottled, key) || e.Listeners&OnBroker == 0 || e.Key >= protocol.ServiceRequest {
+	if slices.Contains(unthrottled, key) || e.Listeners&OnBroker == 0 || e.Key >= protocol.FlushReport {
 		return handle
 	}
 	fetches := key == kmsg.Fetch || key == kmsg.ShareFetch

@@ -29,7 +29,7 @@ import (
 type Dial func(ctx context.Context, addr string) (net.Conn, error)
 
 // Conn is a connection to another node. One goroutine at a time may use it; any
-// goroutine may call Close. An error of the network, and the end of a request's
+// goroutine may call Tell and Close. An error of the network, and the end of a request's
 // context, close the connection.
 type Conn struct {
 	nc          net.Conn // never replaced: the end of an earlier context may call Close at any time
@@ -46,6 +46,8 @@ type Versions struct {
 	APIs map[int16]kmsg.ApiVersionsResponseApiKey
 	// Features are the finalized levels of its cluster.
 	Features map[string]int16
+	// readAhead is true if the node has repeated protocol.ReadAheadTag.
+	readAhead bool
 }
 
 // API names a request for RoundTrip and Send.
@@ -119,6 +121,7 @@ func (c *countedReader) Read(p []byte) (int, error) {
 func (c *Conn) Negotiate(ctx context.Context) (*Versions, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "ottla", "node"
+	req.UnknownTags.Set(protocol.ReadAheadTag, nil)
 	resp, err := req.RequestWith(ctx, c)
 	if err != nil {
 		return nil, err
@@ -133,8 +136,12 @@ func (c *Conn) Negotiate(ctx context.Context) (*Versions, error) {
 	for _, f := range resp.FinalizedFeatures {
 		c.versions.Features[f.Name] = f.MaxVersionLevel
 	}
+	_, c.versions.readAhead = protocol.Tag(&resp.UnknownTags, protocol.ReadAheadTag)
 	return c.versions, nil
 }
+
+// AllowsReadAhead tells whether the peer has agreed to protocol.ReadAheadTag.
+func (c *Conn) AllowsReadAhead() bool { return c.versions != nil && c.versions.readAhead }
 
 // Version returns the highest version of an API that the peer serves, at most
 // highest. If there is none, the error wraps protocol.UnsupportedVersion.
@@ -189,16 +196,30 @@ func (c *Conn) RoundTrip(ctx context.Context, api API, appendBody func([]byte) [
 // Stream is RoundTrip for a large response. It returns when the body begins. The caller
 // must read all of it before the next request. Only Close interrupts a read, not ctx.
 func (c *Conn) Stream(ctx context.Context, api API, appendBody func([]byte) []byte) (*Body, error) {
-	if err := c.write(ctx, api, appendBody); err != nil {
+	if err := c.Begin(ctx, api, appendBody); err != nil {
 		return nil, err
 	}
+	return c.Response(ctx, api)
+}
+
+// Response is the second half of Stream: it waits for the response to the request of Begin.
+func (c *Conn) Response(ctx context.Context, api API) (*Body, error) {
 	return &c.in, c.in.begin(ctx, api)
+}
+
+// Tell is like Send, but may run while another goroutine waits for a response. Only Close interrupts it.
+func (c *Conn) Tell(ctx context.Context, api API, body []byte) error {
+	request := c.appendRequest(make([]byte, 0, 16+len(c.clientID)+len(body)), api, 0, func(b []byte) []byte { return append(b, body...) })
+	if _, err := c.nc.Write(request); err != nil {
+		return c.fail(ctx, api.Key, err)
+	}
+	return nil
 }
 
 // Send sends a request that has no response.
 func (c *Conn) Send(ctx context.Context, api API, appendBody func([]byte) []byte) error {
 	defer context.AfterFunc(ctx, c.Close)()
-	return c.write(ctx, api, appendBody)
+	return c.Begin(ctx, api, appendBody)
 }
 
 // Wait blocks until the peer or Close closes the connection. It is for a
@@ -216,24 +237,31 @@ func (c *Conn) Release() { c.out, c.in.buffer, c.in.unread = nil, nil, nil }
 // more than once.
 func (c *Conn) Close() { _ = c.nc.Close() } // nothing is buffered, so nothing can be lost
 
-func (c *Conn) write(ctx context.Context, api API, appendBody func([]byte) []byte) error {
+// Begin is the first half of Stream: it writes the request.
+func (c *Conn) Begin(ctx context.Context, api API, appendBody func([]byte) []byte) error {
 	if err := ctx.Err(); err != nil {
 		return c.fail(ctx, api.Key, err)
 	}
 	c.correlation++
-	b := append(c.out[:0], 0, 0, 0, 0)
-	b = kbin.AppendInt16(kbin.AppendInt16(b, api.Key), api.Version)
-	b = kbin.AppendString(kbin.AppendInt32(b, c.correlation), c.clientID)
-	if api.Flexible {
-		b = append(b, 0)
-	}
-	c.out = appendBody(b)
-	binary.BigEndian.PutUint32(c.out, uint32(len(c.out)-4))
+	c.out = c.appendRequest(c.out[:0], api, c.correlation, appendBody)
 	c.attend()
 	if _, err := c.nc.Write(c.out); err != nil {
 		return c.fail(ctx, api.Key, err)
 	}
 	return nil
+}
+
+// appendRequest builds a request in the memory of an empty buffer.
+func (c *Conn) appendRequest(b []byte, api API, correlation int32, appendBody func([]byte) []byte) []byte {
+	b = append(b, 0, 0, 0, 0)
+	b = kbin.AppendInt16(kbin.AppendInt16(b, api.Key), api.Version)
+	b = kbin.AppendString(kbin.AppendInt32(b, correlation), c.clientID)
+	if api.Flexible {
+		b = append(b, 0)
+	}
+	b = appendBody(b)
+	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
+	return b
 }
 
 // fail closes the connection and says which request failed.

@@ -52,7 +52,13 @@ func (w *writer) fetchTopic(t *FetchTopic) {
 		w.int32(p.LastFetchedEpoch)
 		w.int64(p.LogStartOffset)
 		w.int32(p.MaxBytes)
-		w.tags(0)
+		if p.ReadOffset == 0 {
+			w.tags(0)
+			continue
+		}
+		w.tags(1)
+		w.tag(ReadAheadTag, 8)
+		w.int64(p.ReadOffset)
 	}
 	w.tags(0)
 }

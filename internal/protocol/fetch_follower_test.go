@@ -33,6 +33,31 @@ func TestAppendFetchRequest(t *testing.T) {
 	}
 }
 
+func TestReadOffsetIsATagThatOthersIgnore(t *testing.T) {
+	var ours, parsed FetchRequest
+	ours.Add([16]byte{1}, FetchPartition{FetchOffset: 12, ReadOffset: 15})
+	body, theirs := AppendFetchRequest(nil, &ours), kmsg.FetchRequest{Version: FollowerFetchVersion}
+	if err := errors.Join(theirs.ReadFrom(body), ParseFetchRequest(FollowerFetchVersion, body, &parsed)); err != nil {
+		t.Fatal(err)
+	}
+	if p, other := parsed.Topics[0].Partitions[0], theirs.Topics[0].Partitions[0]; p.ReadOffset != 15 || p.FetchOffset != 12 || other.FetchOffset != 12 {
+		t.Errorf("this parser reads %+v, and kmsg %+v", p, other)
+	}
+}
+
+func TestFlushReport(t *testing.T) {
+	want := []Flushed{{[16]byte{1}, 2, 3, 4}, {[16]byte{5}, 6, 7, 8}}
+	body := want[1].AppendTo(want[0].AppendTo(nil))
+	var got []Flushed
+	note := func(f Flushed) { got = append(got, f) }
+	if err := ReadFlushReport(body[1:], note); !errors.Is(err, ErrMalformed) {
+		t.Errorf("a report that is cut short: %v", err)
+	}
+	if err := ReadFlushReport(body, note); err != nil || !slices.Equal(got, want) {
+		t.Error(got, err)
+	}
+}
+
 // trickle is a Stream of which step bytes arrive at a time. The last lost bytes never do.
 type trickle struct {
 	rest              []byte

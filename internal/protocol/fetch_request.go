@@ -50,6 +50,9 @@ type FetchPartition struct {
 	HighWatermark int64
 	// DirectoryID is the log dir of a replica of the metadata log (KIP-853).
 	DirectoryID [16]byte
+	// ReadOffset is the log end of a follower that has flushed only up to FetchOffset, and otherwise 0.
+	// LastFetchedEpoch then belongs to ReadOffset. See ReadAheadTag.
+	ReadOffset int64
 }
 
 // ForgottenTopic lists a topic's partitions to remove from a fetch session.
@@ -165,6 +168,8 @@ func (p *fetchParser) partition(into *FetchPartition) {
 		case 1:
 			into.HighWatermark = r.int64()
 			p.bad = r.bad
+		case ReadAheadTag:
+			into.ReadOffset = r.int64() // 0 if it is too short: Decode accepts any value of an unknown tag
 		}
 		if p.bad {
 			return

@@ -12,6 +12,7 @@ import (
 // and the header without tagged fields. They are not advertised, and Decode does
 // not know them.
 const (
+	FlushReport     int16 = 122
 	ServiceRequest  int16 = 123
 	TierRequest     int16 = 124
 	BackupRequest   int16 = 125
@@ -21,6 +22,7 @@ const (
 
 // The names appear in metrics and in the audit log.
 var privateShapes = map[int16]*shape{
+	FlushReport:     {name: "FlushReport", max: -1, flexible: math.MaxInt16},
 	ServiceRequest:  {name: "Service", max: -1, flexible: math.MaxInt16},
 	TierRequest:     {name: "Tier", max: -1, flexible: math.MaxInt16},
 	BackupRequest:   {name: "Backup", max: -1, flexible: math.MaxInt16},
@@ -95,6 +97,11 @@ const CompactedUpTo = -10_087
 
 // WriterTag is a tagged field of a Produce request from another broker: the service.Writer.
 const WriterTag = 10_090
+
+// ReadAheadTag is a tagged field of ApiVersions, without a value. A node repeats it in its response if it takes
+// FlushReport. A follower may then give the tag to a partition of a Fetch on that connection, with
+// FetchPartition.ReadOffset as an int64.
+const ReadAheadTag = 10_091
 
 // Tag returns the value of a tagged field that kmsg does not know.
 func Tag(tags *kmsg.Tags, tag uint32) (value []byte, found bool) {

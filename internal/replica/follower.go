@@ -25,6 +25,8 @@ type Follower struct {
 	// committed is the leader's high watermark in the last response.
 	committed int64
 	lag       atomic.Int64
+	// flushed is the channel of SignalFlushes, or nil. It is guarded by Partition.mu.
+	flushed chan<- struct{}
 }
 
 // Follower returns the current follower; nil if this node leads, if nobody does,
@@ -91,7 +93,13 @@ func (f *Follower) write(change func(*storage.Log) error) error {
 // An offset below the leader's high watermark need not be durable. The high watermark
 // never falls within an epoch, so such an offset commits nothing, and does not admit the
 // replica to the ISR (R9).
-func (f *Follower) Position() (at Position, err error) {
+func (f *Follower) Position() (Position, error) { return f.position(true) }
+
+// ReadPosition is Position without the flush. The leader must not count that offset, but only the result
+// of Stored.
+func (f *Follower) ReadPosition() (Position, error) { return f.position(false) }
+
+func (f *Follower) position(flush bool) (at Position, err error) {
 	err = f.write(func(log *storage.Log) error {
 		end := log.EndOffset()
 		if !f.begun {
@@ -101,12 +109,31 @@ func (f *Follower) Position() (at Position, err error) {
 			f.begun = true
 		}
 		at = Position{LeaderEpoch: f.Epoch, LastEpoch: log.LatestEpoch(), Offset: end, LogStart: log.SavedStartOffset()}
-		if f.MustFlush() {
+		if flush && f.MustFlush() {
 			return log.Flush()
 		}
 		return nil
 	})
 	return at, err
+}
+
+// Stored returns how far the records below end count for the high watermark. It returns false when the
+// epoch has ended, because the log may have other records at those offsets by then. Any goroutine may call it.
+func (f *Follower) Stored(end int64) (offset int64, ok bool) {
+	p := f.Partition
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.awaitsFlush(f.Log, end) {
+		end = min(end, f.Log.FlushedOffset())
+	}
+	return end, p.follower == f
+}
+
+// SignalFlushes has each flush of the log signal c, until the epoch ends.
+func (f *Follower) SignalFlushes(c chan<- struct{}) {
+	f.Partition.mu.Lock()
+	defer f.Partition.mu.Unlock()
+	f.flushed = c
 }
 
 // MustFlush tells whether Position would wait for a flush.
@@ -117,7 +144,7 @@ func (f *Follower) MustFlush() bool {
 
 // Append applies a response without a divergence: it appends the batches from Position on, if any, and
 // follows the leader's high watermark and log start. After batches the caller must call
-// storage.FlushFetched or storage.FlushBehind. It returns the errors of storage.Log.AppendFetched.
+// storage.FlushAhead, FlushFetched or FlushBehind. It returns the errors of storage.Log.AppendFetched.
 func (f *Follower) Append(batches []byte, highWatermark, logStart int64) error {
 	return f.write(func(log *storage.Log) error {
 		// A leader has forgotten the epochs below its log start, so it finds no divergence there.

@@ -9,6 +9,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
 	"ottla/internal/storage"
+	"ottla/internal/xsync"
 )
 
 // Partition is this node's replica of one partition: the log and the
@@ -286,10 +287,13 @@ func (p *Partition) nextHighWatermark() int64 {
 // flushed is called by the flusher when more of the log is on disk. Its
 // argument may be older than a truncation, so the offset is read from the log.
 func (p *Partition) flushed(int64) {
+	p.mu.Lock()
 	if p.durable.Load() {
-		p.mu.Lock()
 		p.counting = max(p.counting, p.Log().FlushedOffset())
-		p.mu.Unlock()
 	}
+	if p.follower != nil {
+		xsync.Signal(p.follower.flushed)
+	}
+	p.mu.Unlock()
 	p.advance()
 }

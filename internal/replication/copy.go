@@ -240,8 +240,11 @@ func (c *copier) fetchFrom(broker int32, offset int64) ([]byte, error) {
 		Index: k.partition, CurrentLeaderEpoch: c.partition.LeaderEpoch(), FetchOffset: offset,
 		LastFetchedEpoch: replica.NoEpoch, LogStartOffset: -1, MaxBytes: borrowBytes,
 	})
+	if err := beginFetch(ctx, conn, &req); err != nil {
+		return nil, err
+	}
 	var response protocol.FetchReader
-	if _, err := fetch(ctx, conn, &req, &response); err != nil {
+	if _, err := beginResponse(ctx, conn, &response); err != nil {
 		return nil, err
 	}
 	return recordsOf(&response, k)

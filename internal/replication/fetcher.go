@@ -15,15 +15,16 @@ import (
 )
 
 // fetcher copies the partitions of one leader into one log dir. It has one
-// goroutine and one connection, and repeats these steps:
+// connection, and its goroutine repeats these steps:
 //
 //  1. Name the partitions whose position has changed (session.go).
 //  2. Wait until the response begins.
 //  3. Append to each log while the rest of the response arrives (protocol.FetchReader).
 //     The batches stay in the connection's buffer. Truncations follow step 6 (truncate.go).
-//  4. Flush these logs in one round. Logs that were behind the high watermark are flushed in the
-//     background instead, so that disk and network work at the same time while they catch up. Drop from
-//     the page cache what nobody will read.
+//  4. Flush these logs in one round. Go on meanwhile if the leader allows that (read_ahead.go), and
+//     otherwise wait. Logs that were behind the high watermark are flushed in the background instead, so
+//     that disk and network work at the same time while they catch up. Drop from the page cache what
+//     nobody will read.
 //  5. A log that was behind may now have reached the high watermark, so the leader must not learn its
 //     end before that end is durable. If such logs filled more than half of the response, hold the
 //     partition: ask for 0 bytes at its old position until it is flushed. Otherwise there is little
@@ -32,13 +33,10 @@ import (
 //     time, always hold a partition instead of waiting for its flush. Also hold it while the background
 //     flushes are far behind.
 //
-// So a request never lets the high watermark pass records that must be durable and are not. The records
-// that the leader gets during a round all come with the next one. A partition that fails leaves the
-// session for a pause, and the others go on.
+// So a request never lets the high watermark pass records that must be durable and are not. A partition
+// that fails leaves the session for a pause, and the others go on.
 //
-// Rejected: the next fetch during every flush. It needs a second offset in the
-// request, and makes the rounds smaller, which costs CPU. Also rejected: taking a held
-// partition out of the session. The leader would take that for a corrupt batch.
+// Rejected: taking a held partition out of the session. The leader would take that for a corrupt batch.
 // Waiting for larger fetches saves CPU but delays single records; replica.fetch.min.bytes offers it.
 type fetcher struct {
 	service *Service
@@ -48,6 +46,7 @@ type fetcher struct {
 	partitions int
 	// received counts the bytes from the leader, for Service.TakeSenders.
 	received interbroker.Reads
+	ahead    readAhead
 
 	// mu guards changes, which the goroutine applies before its next request.
 	mu      sync.Mutex
@@ -79,8 +78,10 @@ type fetcher struct {
 	// sharing is above 0 while partitions that are in sync get records, so that the fetcher must not
 	// wait for a background flush. Each response without such records lowers it by one.
 	sharing int
-	// urgent lists the logs of this round whose flush the leader waits for.
-	urgent []*storage.Log
+	// urgent lists the partitions of this round whose flush the leader waits for.
+	urgent []*cursor
+	// urgentLogs has their logs.
+	urgentLogs []storage.Fetched
 	// backlog is the number of bytes that the other logs have got in this round.
 	backlog int
 	// truncations lists the truncations that the responses of this round have asked for.
@@ -133,8 +134,11 @@ func (f *fetcher) connection(ctx context.Context) error {
 	conn.CountReads(&f.received)
 	defer f.received.Unattended.Store(false)
 	context.AfterFunc(ctx, conn.Close) // once, not for each request
+	defer f.ahead.start(ctx, conn)()
 	for {
-		f.prepare()
+		if err := f.send(ctx, conn); err != nil {
+			return err
+		}
 		watchdog.Reset(timeout)
 		unchanged, wait := len(f.request.Topics)+len(f.request.Forgotten) == 0, f.request.MaxWaitMillis
 		if err := f.round(conn); err != nil {
@@ -147,10 +151,18 @@ func (f *fetcher) connection(ctx context.Context) error {
 	}
 }
 
-// round sends the prepared request, appends the records of the response, and flushes them. It then
-// truncates or restarts the logs for which the leader has asked that.
+// send prepares the next request and writes it.
+func (f *fetcher) send(ctx context.Context, conn *interbroker.Conn) error {
+	f.ahead.sending.Lock()
+	defer f.ahead.sending.Unlock()
+	f.prepare()
+	return beginFetch(ctx, conn, &f.request)
+}
+
+// round appends the records of the response, and flushes them. It then truncates or restarts the logs
+// for which the leader has asked that.
 func (f *fetcher) round(conn *interbroker.Conn) error {
-	session, err := fetch(context.Background(), conn, &f.request, &f.fetched)
+	session, err := beginResponse(context.Background(), conn, &f.fetched)
 	if err != nil {
 		return err
 	}
@@ -183,9 +195,13 @@ func (f *fetcher) round(conn *interbroker.Conn) error {
 	return f.restartAt(conn, replica.EarliestLocal, evicted)
 }
 
-// fetch sends a request and begins to read the response. It returns the id of the session.
-func fetch(ctx context.Context, conn *interbroker.Conn, req *protocol.FetchRequest, response *protocol.FetchReader) (int32, error) {
-	body, err := conn.Stream(ctx, fetchAPI, func(dst []byte) []byte { return protocol.AppendFetchRequest(dst, req) })
+func beginFetch(ctx context.Context, conn *interbroker.Conn, req *protocol.FetchRequest) error {
+	return conn.Begin(ctx, fetchAPI, func(dst []byte) []byte { return protocol.AppendFetchRequest(dst, req) })
+}
+
+// beginResponse begins to read the response to a fetch. It returns the id of the session.
+func beginResponse(ctx context.Context, conn *interbroker.Conn, response *protocol.FetchReader) (int32, error) {
+	body, err := conn.Response(ctx, fetchAPI)
 	if err != nil {
 		return 0, err
 	}
@@ -242,9 +258,10 @@ func (f *fetcher) appended(c *cursor, bytes int, behind bool) {
 		}
 		return
 	}
-	if last := len(f.urgent) - 1; last < 0 || f.urgent[last] != c.Log { // the parts of one partition are consecutive
-		f.urgent = append(f.urgent, c.Log)
+	if last := len(f.urgent) - 1; last < 0 || f.urgent[last] != c { // the parts of one partition are consecutive
+		f.urgent, f.urgentLogs = append(f.urgent, c), append(f.urgentLogs, storage.Fetched{Log: c.Log})
 	}
+	f.urgentLogs[len(f.urgent)-1].Bytes += int64(bytes)
 	if !f.consumersRead() {
 		c.Log.Uncache()
 	}
@@ -252,22 +269,17 @@ func (f *fetcher) appended(c *cursor, bytes int, behind bool) {
 
 func (f *fetcher) consumersRead() bool { return f.service.o.Config().Replication.RackAware }
 
-// flush flushes the urgent logs and waits for that. It requests a background flush of the held logs,
+// flush flushes the urgent logs. It requests a background flush of the held logs,
 // and releases those whose new position may be sent.
 func (f *fetcher) flush() {
 	f.sharing = max(0, f.sharing-1)
 	if len(f.urgent) > 0 {
 		f.sharing = sharedRequests
 	}
-	behind := make([]*storage.Log, len(f.held))
-	for i, c := range f.held {
-		behind[i] = c.Log
-	}
 	wait := f.waitFor()
-	storage.FlushFetched(f.urgent)
-	crowded := storage.FlushBehind(behind, f.backlog, wait) && wait == storage.NoWait
-	clear(f.urgent)
-	f.urgent, f.backlog = f.urgent[:0], 0
+	f.flushUrgent()
+	crowded := storage.FlushBehind(logsOf(f.held), f.backlog, wait) && wait == storage.NoWait
+	f.backlog = 0
 	f.held = slices.DeleteFunc(f.held, func(c *cursor) bool {
 		if wait != storage.WaitForFlush && c.MustFlush() || crowded && c.Log.FlushedOffset() < c.Log.EndOffset() {
 			return false
@@ -279,6 +291,30 @@ func (f *fetcher) flush() {
 		}
 		return true
 	})
+}
+
+// flushUrgent requests a flush of the urgent logs, and waits for it unless all of them may read ahead. A
+// replica outside the ISR may not: it joins only if it has stored all that the leader had at its previous fetch.
+func (f *fetcher) flushUrgent() {
+	outside := func(c *cursor) bool { return !c.InSync() }
+	if f.ahead.allowed && !slices.ContainsFunc(f.urgent, outside) && storage.FlushAhead(f.urgentLogs) {
+		for _, c := range f.urgent {
+			c.flushing = true
+		}
+	} else {
+		storage.FlushFetched(logsOf(f.urgent))
+	}
+	clear(f.urgent)
+	clear(f.urgentLogs)
+	f.urgent, f.urgentLogs = f.urgent[:0], f.urgentLogs[:0]
+}
+
+func logsOf(cursors []*cursor) []*storage.Log {
+	logs := make([]*storage.Log, len(cursors))
+	for i, c := range cursors {
+		logs[i] = c.Log
+	}
+	return logs
 }
 
 // waitFor chooses how long the fetcher waits for the background flush. It does not wait while producers

@@ -42,6 +42,7 @@ type fixture struct {
 	proposed    chan *kmsg.AlterPartitionRequest
 	decided     chan protocol.Code
 	kafka       atomic.Bool // the controller runs Apache Kafka
+	negotiates  atomic.Bool // new connections begin with ApiVersions, and allow reading ahead
 }
 
 func inBubble(t *testing.T, test func(x *fixture), set ...string) {
@@ -85,10 +86,13 @@ func (x *fixture) elect(partition, leader, epoch int32, isr ...int32) *replica.P
 	return p
 }
 
-func (x *fixture) connect(context.Context, int32) (*interbroker.Conn, error) {
+func (x *fixture) connect(ctx context.Context, _ int32) (conn *interbroker.Conn, err error) {
 	ours, theirs := net.Pipe()
 	x.conns <- ours
-	return interbroker.New(theirs, ""), nil
+	if conn = interbroker.New(theirs, ""); x.negotiates.Load() {
+		_, err = conn.Negotiate(ctx)
+	}
+	return conn, err
 }
 
 func (x *fixture) readFrame() []byte {
@@ -113,11 +117,16 @@ func (x *fixture) readFetch() kmsg.FetchRequest {
 
 // wantFetch reads the next fetch. want is "new" or "next" for the session, then
 // -PARTITION for each forgotten partition and PARTITION@OFFSET/EPOCH for each named one.
-// A partition of which no bytes are requested has the suffix :held.
+// A partition of which no bytes are requested has the suffix :held, and one that reads ahead :READOFFSET.
 func (x *fixture) wantFetch(want string) {
 	x.Helper()
 	if strings.HasPrefix(want, "new") {
-		x.conn = <-x.conns
+		if x.conn = <-x.conns; x.negotiates.Load() {
+			x.readFrame()
+			versions := kmsg.ApiVersionsResponse{Version: 3, FinalizedFeaturesEpoch: -1}
+			versions.UnknownTags.Set(protocol.ReadAheadTag, nil)
+			x.send(x.frame(&versions))
+		}
 	}
 	req := x.readFetch()
 	words := []string{map[bool]string{true: "new", false: "next"}[req.SessionEpoch == 0]}
@@ -127,6 +136,9 @@ func (x *fixture) wantFetch(want string) {
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			held := map[bool]string{true: ":held"}[p.PartitionMaxBytes == 0]
+			if read, ahead := protocol.Tag(&p.UnknownTags, protocol.ReadAheadTag); ahead {
+				held += fmt.Sprint(":", binary.BigEndian.Uint64(read))
+			}
 			words = append(words, fmt.Sprintf("%d@%d/%d%s", p.Partition, p.FetchOffset, p.LastFetchedEpoch, held))
 		}
 	}
@@ -146,7 +158,7 @@ func (x *fixture) response(partitions ...answer) []byte {
 
 func (x *fixture) frame(resp kmsg.Response) []byte {
 	body := slices.Clone(x.correlation)
-	if resp.IsFlexible() {
+	if resp.IsFlexible() && resp.Key() != kmsg.ApiVersions.Int16() {
 		body = append(body, 0)
 	}
 	body = resp.AppendTo(body)

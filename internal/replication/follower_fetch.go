@@ -10,9 +10,8 @@ import (
 	"ottla/internal/replica"
 )
 
-// Fetch applies a request to the session, and waits until there is something to answer. Visited then
-// returns the results. An error ends the session. The caller must call Release in either case, and the
-// next Fetch waits for that.
+// Fetch applies a request to the session. After Wait, Visited returns the results. An error ends the
+// session. The caller must call Release in either case, and the next Fetch waits for that.
 func (s *FollowerSession) Fetch(ctx context.Context, req *protocol.FetchRequest) error {
 	s.busy.Lock() // until Release
 	if err := errors.Join(ctx.Err(), s.open(req)); err != nil {
@@ -39,7 +38,7 @@ func (s *FollowerSession) Fetch(ctx context.Context, req *protocol.FetchRequest)
 	if s.sharing > 0 {
 		s.loader.start(s.queue)
 	}
-	s.wait(ctx, int(req.MinBytes), time.Duration(req.MaxWaitMillis)*time.Millisecond)
+	s.minBytes, s.waitLimit = int(req.MinBytes), time.Duration(req.MaxWaitMillis)*time.Millisecond
 	return nil
 }
 
@@ -141,19 +140,22 @@ func (s *FollowerSession) count(f *Followed) {
 	}
 	f.counted = true
 	if !f.held() {
-		f.Err = f.partition.ReplicaFetched(s.from, f.at)
+		f.checked = true
+		f.Err = s.countStored(f)
 	}
 	s.urgent = s.urgent || f.Err != nil
 }
 
-// wait returns when there is something to tell, or when the time is over.
-func (s *FollowerSession) wait(ctx context.Context, minBytes int, limit time.Duration) {
-	if s.urgent || s.bytes >= minBytes || limit <= 0 {
-		return
-	}
-	s.timer.Reset(min(limit, s.maxWait))
+// MustWait tells whether the current request has nothing to tell yet.
+func (s *FollowerSession) MustWait() bool {
+	return !s.urgent && s.bytes < s.minBytes && s.waitLimit > 0
+}
+
+// Wait returns when there is something to tell, or when the time is over.
+func (s *FollowerSession) Wait(ctx context.Context) {
+	s.timer.Reset(min(s.waitLimit, s.maxWait))
 	defer s.timer.Stop()
-	for !s.urgent && s.bytes < minBytes {
+	for s.MustWait() {
 		select {
 		case <-s.waiter.C:
 		case <-s.timer.C:

@@ -46,6 +46,7 @@ func (s *backlogSession) fetch(epoch int32, offsets [2]int64) (bytes [2]int) {
 	}
 	s.must(s.Fetch(s.Context(), &req))
 	defer s.Release()
+	s.Wait(s.Context())
 	for _, f := range s.Visited() {
 		f.TakeNews()
 		bytes[f.Index()] = f.Read.Records.Len()

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -64,6 +65,8 @@ func (fs *Followers) Partitions() int64 { return fs.partitions.Load() }
 //     divided equally among the partitions that are in sync. A produce request waits for all its
 //     partitions. Without that division, it would wait for its last partition while the follower
 //     fetched much newer records of the others.
+//  8. A follower that reads ahead gets the records after its log end, but only its flushed offset counts.
+//     Its reports raise that offset, also while a fetch waits (follower_report.go).
 //
 // A follower cannot add a partition while its fetch waits. So an election on this
 // node ends the wait, and the next waits are short. Rejected: a new connection
@@ -79,10 +82,12 @@ type FollowerSession struct {
 	id int32
 	// epoch is the session epoch that the next request must have.
 	epoch int32
-	index map[key]*Followed
-	slots []*Followed // by their index in the waiter
-	free  []int       // slots that are nil
-	queue []*Followed
+	// removing is held while a partition leaves index, and while Report, which does not hold busy, reads index.
+	removing sync.Mutex
+	index    map[key]*Followed
+	slots    []*Followed // by their index in the waiter
+	free     []int       // slots that are nil
+	queue    []*Followed
 	// dropped has the partitions that left the session with the last response.
 	dropped map[key]bool
 	waiter  *replica.Waiter
@@ -97,10 +102,15 @@ type FollowerSession struct {
 	// slowFrom is the time from which the next request shows that the follower is slow. It is 0 unless
 	// the last response was full.
 	slowFrom time.Duration
+	// readsAhead is true once the follower has named a position that it had not flushed.
+	readsAhead bool
 
-	// maxBytes is the limit for the records of the current response. This field and the next five
+	// maxBytes is the limit for the records of the current response. The fields up to continued
 	// describe the current request.
 	maxBytes int
+	// minBytes is the size for which the request waits, at most for waitLimit.
+	minBytes  int
+	waitLimit time.Duration
 	// bytes is the size of the records that were read for it.
 	bytes int
 	// backlogLeft is the number of bytes that partitions which are catching up may still get, while
@@ -138,8 +148,8 @@ type Followed struct {
 	key       key
 	partition *replica.Partition
 	slot      int
-	unwatch   func() // nil if it is not in the session
-	at        replica.Position
+	unwatch   func()           // nil if it is not in the session
+	at        replica.Position // the follower's log end, from which it reads
 	maxBytes  int
 	sent      int   // bytes of records in the last response
 	loadedAt  int64 // the offset of the loader's last read
@@ -148,6 +158,11 @@ type Followed struct {
 	toldHighWatermark, toldLogStart int64
 	// counted is true if the partition has got the position since it last changed and was last read.
 	counted bool
+	// stored is the offset that counts for the high watermark. It is at most at.Offset.
+	stored int64
+	// checked is true once a read has found no divergence at the position. Wait touches neither this
+	// field nor stored, so Report may run beside it.
+	checked bool
 
 	// Read and Err are the result for the current request. Read is nil outside the queue.
 	Read *replica.Read
@@ -265,7 +280,10 @@ func (s *FollowerSession) update(req *protocol.FetchRequest) {
 			f.at = replica.Position{
 				LeaderEpoch: p.CurrentLeaderEpoch, LastEpoch: p.LastFetchedEpoch, Offset: p.FetchOffset, LogStart: p.LogStartOffset, Connection: s.connection,
 			}
-			f.maxBytes = int(p.MaxBytes)
+			if p.ReadOffset > max(0, p.FetchOffset) {
+				f.at.Offset, s.readsAhead = p.ReadOffset, true
+			}
+			f.stored, f.checked, f.maxBytes = p.FetchOffset, false, int(p.MaxBytes)
 			s.enqueue(f)
 		}
 	}
@@ -302,8 +320,10 @@ func (s *FollowerSession) remove(f *Followed) {
 	}
 	f.unwatch()
 	f.unwatch, s.slots[f.slot], s.free = nil, nil, append(s.free, f.slot)
-	delete(s.index, f.key)
 	s.shared.partitions.Add(-1)
+	s.removing.Lock()
+	defer s.removing.Unlock()
+	delete(s.index, f.key)
 }
 
 // enqueue makes the session read a partition that has changed.

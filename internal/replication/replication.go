@@ -116,6 +116,7 @@ func (s *Service) RoleChanged(p *replica.Partition) {
 		c := newCursor(follower)
 		c.fetcher = s.fetcherOf(c)
 		c.fetcher.partitions++
+		follower.SignalFlushes(c.fetcher.ahead.flushed)
 		c.fetcher.notify(change{cursor: c})
 		s.assigned[p] = c
 	}
@@ -139,6 +140,7 @@ func (s *Service) fetcherOf(c *cursor) *fetcher {
 	if f == nil {
 		ctx, stop := context.WithCancel(s.ctx)
 		f = &fetcher{forgotten: map[key]bool{}, service: s, route: r, stop: stop, wake: make(chan struct{}, 1), cursors: map[key]*cursor{}}
+		f.ahead.flushed = make(chan struct{}, 1)
 		s.fetchers[r] = f
 		s.running.Go(func() { f.run(ctx) })
 	}

@@ -41,7 +41,9 @@ type cursor struct {
 	unsaved bool
 	// throttled is true if its records count for follower.replication.throttled.rate.
 	throttled bool
-	// told is the position in the last request that named the partition.
+	// flushing is true if a flush of the last records was requested, and the next request need not wait for it.
+	flushing bool
+	// told is the log end in the last request that named the partition. It changes under readAhead.sending.
 	told replica.Position
 	// toldHeld is true if that request asked for 0 bytes.
 	toldHeld bool
@@ -52,6 +54,13 @@ type cursor struct {
 	// start is the search for a new log start in the bucket. It is nil unless the leader has evicted
 	// the position.
 	start *evictedStart
+
+	// The remaining fields are guarded by readAhead.sending.
+
+	// stored is the offset that the leader has last been told to count. It is at most told.Offset.
+	stored int64
+	// unreported is true while the cursor is in readAhead.unreported.
+	unreported bool
 }
 
 func newCursor(f *replica.Follower) *cursor { return &cursor{Follower: f, key: keyOf(f.Partition)} }
@@ -69,7 +78,9 @@ func (f *fetcher) notify(c change) {
 	// Only a new partition wakes the fetcher. Otherwise each partition that leaves a dead leader would
 	// cause another attempt to connect.
 	f.changes = append(f.changes, c)
-	if !c.ended {
+	if c.ended {
+		xsync.Signal(f.ahead.flushed) // no flush will take it off the list
+	} else {
 		xsync.Signal(f.wake)
 	}
 }
@@ -244,22 +255,45 @@ func (f *fetcher) name(c *cursor, maxBytes int32) {
 			return
 		}
 	}
+	flushing := c.flushing && c.inSession
+	c.flushing = false
 	if c.held && c.inSession {
-		f.tell(c, c.told, 0)
-	} else if at, err := c.Position(); err != nil {
+		f.tell(c, c.told, c.stored, 0)
+	} else if at, stored, err := c.position(flushing); err != nil {
 		f.fail(c, err)
 	} else {
-		f.tell(c, at, maxBytes)
+		f.tell(c, at, stored, maxBytes)
 	}
 }
 
-func (f *fetcher) tell(c *cursor, at replica.Position, maxBytes int32) {
+// position returns the log end, and the offset that the leader may count. They differ only while flushing.
+func (c *cursor) position(flushing bool) (at replica.Position, stored int64, err error) {
+	if !flushing {
+		at, err = c.Position()
+		return at, at.Offset, err
+	}
+	if at, err = c.ReadPosition(); err != nil {
+		return at, 0, err
+	}
+	stored, ok := c.Stored(at.Offset)
+	if !ok {
+		return at, 0, replica.ErrFencedLeaderEpoch
+	}
+	return at, max(stored, c.stored), nil // in page-cache mode, earlier records have counted without a flush
+}
+
+func (f *fetcher) tell(c *cursor, at replica.Position, stored int64, maxBytes int32) {
 	if at.LogStart < c.told.LogStart { // the log has begun again at the base of the batch that contains its start
 		f.saveStartSoon(c)
 	}
-	c.inSession, c.told, c.toldHeld = true, at, maxBytes == 0
-	f.request.Add(c.key.topic, protocol.FetchPartition{
-		Index: c.key.partition, CurrentLeaderEpoch: at.LeaderEpoch, FetchOffset: at.Offset,
+	c.inSession, c.told, c.stored, c.toldHeld = true, at, stored, maxBytes == 0
+	p := protocol.FetchPartition{
+		Index: c.key.partition, CurrentLeaderEpoch: at.LeaderEpoch, FetchOffset: stored,
 		LastFetchedEpoch: at.LastEpoch, LogStartOffset: at.LogStart, MaxBytes: maxBytes,
-	})
+	}
+	if stored < at.Offset {
+		p.ReadOffset = at.Offset
+		f.ahead.add(c)
+	}
+	f.request.Add(c.key.topic, p)
 }

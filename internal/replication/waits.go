@@ -34,13 +34,14 @@ const senderBytes = 32 << 10
 // TakeSenders returns the leaders from which many bytes have arrived since the last call. That shows
 // progress which the leader cannot see: it learns of progress only from the next request, and on a
 // saturated link a response takes seconds. If diskWorks is true, a leader also counts while its fetcher
-// is busy with something other than the network.
+// is busy with something other than the network, or has records that wait for their flush.
 func (s *Service) TakeSenders(diskWorks bool) (leaders []int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stalled := map[int32]bool{} // one silent connection excludes a leader, whatever the others receive
 	for r, f := range s.fetchers {
-		if bytes := f.received.Bytes.Swap(0); bytes >= senderBytes || diskWorks && f.received.Unattended.Load() {
+		busy := f.received.Unattended.Load() || f.ahead.waits.Load()
+		if bytes := f.received.Bytes.Swap(0); bytes >= senderBytes || diskWorks && busy {
 			leaders = append(leaders, r.leader)
 		} else if bytes == 0 {
 			stalled[r.leader] = true

@@ -31,8 +31,9 @@ import (
 //  2. A ready reply is written at once. Replies to requests that arrived
 //     together are written together.
 //  3. A reply to Produce that is not ready is parked, and the next request is
-//     read. Any other request waits until all parked replies are written
-//     (replies.go).
+//     read. So is the reply to a follower that reads ahead. Only Produce and
+//     FlushReport go on then. Any other request waits until all parked replies
+//     are written (replies.go).
 //  4. An error ends the loop. Parked requests are still answered, as in Kafka.
 //     Then the connection closes. If the client or this program caused the
 //     error, one line is logged.
@@ -402,12 +403,15 @@ func (c *conn) refused(err error) error {
 // otherwise.
 func (c *conn) answer(e *api.Endpoint, p *parked) error {
 	switch {
-	case c.replies.empty() && p.ready():
+	case p.ready() && (p.reply.None && p.reply.Encode == nil || c.replies.empty()): // no response needs no turn
 		return c.out.append(p)
-	case e.Kind == api.Pipelined:
+	case e.Kind == api.Pipelined || p.reply.Wait != nil:
 		if err := c.out.flush(); err != nil {
 			p.release()
 			return err
+		}
+		if c.out.share.held > 0 {
+			c.out.give(0) // the goroutine that writes the reply takes its own memory
 		}
 		c.enter(waiting)
 		return c.replies.park(p)

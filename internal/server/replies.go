@@ -23,7 +23,7 @@ type parked struct {
 // ready tells whether the reply can be sent now.
 func (p *parked) ready() bool {
 	if p.reply.Done == nil {
-		return true
+		return p.reply.Wait == nil
 	}
 	select {
 	case <-p.reply.Done:
@@ -162,7 +162,9 @@ func (q *replies) send(p *parked, out *output) (err error) {
 			err = panicked(p.key, p.version, v)
 		}
 	}()
-	if !p.ready() {
+	if p.reply.Wait != nil {
+		p.reply.Wait()
+	} else if !p.ready() {
 		select {
 		case <-p.reply.Done:
 		case <-q.conn.dead:

@@ -33,6 +33,30 @@ func (p *parking) produce(_ context.Context, r *api.Request) (api.Reply, error) 
 	return answer, nil
 }
 
+func TestRequestsWithoutResponsePassAReplyThatWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, handled, done := newTest(t), 0, make(chan struct{})
+		x.echo = func(context.Context, *api.Request) (api.Reply, error) {
+			answer := reply([]byte("waited"))
+			answer.Wait = func() { <-done }
+			return answer, nil
+		}
+		x.produce = func(context.Context, *api.Request) (api.Reply, error) {
+			handled++
+			if handled == 2*maxParked {
+				close(done)
+			}
+			return api.Reply{None: true}, nil
+		}
+		c := x.connect()
+		c.echo(7, "")
+		for range 2 * maxParked {
+			c.produce(0, "report")
+		}
+		c.expect(7, "waited")
+	})
+}
+
 func TestRepliesLeaveInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newTest(t)

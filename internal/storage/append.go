@@ -333,7 +333,7 @@ func (l *Log) AppendAsFollower(batches []byte) error {
 }
 
 // AppendFetched is AppendAsFollower for a fetcher, which appends to many logs and
-// must then call FlushFetched. A batch of an epoch above leaderEpoch is
+// must then call FlushAhead or FlushFetched. A batch of an epoch above leaderEpoch is
 // ErrFencedEpoch: its sender no longer leads, and truncated its log while it sent.
 func (l *Log) AppendFetched(batches []byte, leaderEpoch int32) error {
 	if len(batches) == 0 {

@@ -1,6 +1,9 @@
 package storage
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 const (
 	// unflushedMax limits the unflushed bytes that producers append to a dir. Otherwise those with
@@ -15,6 +18,9 @@ const (
 	// rejected: a still lower limit. Each log would have too little for a sync, so rounds would use the
 	// journal, which halves the rate.
 	unflushedShared = 16 << 20
+	// unflushedAhead is the most that a dir may have unflushed while a fetcher goes on without waiting.
+	// Beyond it the disk is the limit, so an earlier fetch would gain nothing.
+	unflushedAhead = 4 << 20
 	// longRound is the duration above which a round counts as long.
 	longRound = 500 * time.Millisecond
 	// sharedTime is how long unflushedShared applies after a long round. It outlasts the short rounds
@@ -34,6 +40,34 @@ func (f *flusher) appended(l *Log, bytes int64) {
 	for own := f.begun + 1; f.unflushed > f.limit && l.inFlusher.flushedIn < own && f.works(); {
 		f.settled.Wait()
 	}
+}
+
+// Fetched is a log that has got so many bytes from a fetcher.
+type Fetched struct {
+	Log   *Log
+	Bytes int64
+}
+
+// FlushAhead is FlushFetched without the wait. It does nothing and returns false if the dir would have too
+// many unflushed bytes. The caller must then use FlushFetched. FlushAhead may change the list.
+func FlushAhead(list []Fetched) bool {
+	if list = slices.DeleteFunc(list, func(x Fetched) bool { return !x.Log.needsFlush() }); len(list) == 0 {
+		return true
+	}
+	var bytes int64
+	for _, x := range list {
+		bytes += x.Bytes
+	}
+	f := list[0].Log.dir.flusher
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.unflushed+bytes > unflushedAhead {
+		return false
+	}
+	for _, x := range list {
+		f.enqueue(x.Log, x.Bytes)
+	}
+	return true
 }
 
 // adaptLimit chooses the limit on unflushed bytes, at the end of a round, by its duration. The

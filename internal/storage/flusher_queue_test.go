@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"ottla/internal/record"
 	"ottla/internal/vfs"
 )
 
@@ -12,6 +13,9 @@ import (
 func withStuckSync(t *testing.T, test func(r *journalRig, g *gate)) {
 	synctest.Test(t, func(t *testing.T) {
 		r, g := newJournalRig(t, 3, func(o *Options) { o.manual = false }), newGate()
+		large := testConfig()
+		large.SegmentBytes = 4 * unflushedAhead // a roll would wait for the sync
+		r.log(0).UpdateConfig(large)
 		synctest.Wait()
 		r.fs.Add(vfs.Rule{Op: vfs.OpSync, Path: "t-0/", Count: 1, Hook: g.hook})
 		r.append(0, strings.Repeat("x", maxEntryBytes))
@@ -56,6 +60,29 @@ func TestFlushOfAllLogsIncludesOneThatIsInARound(t *testing.T) {
 		close(g.open)
 		if <-done {
 			t.Error("the log is still dirty, so its file stays open")
+		}
+	})
+}
+
+func TestFetcherGoesAheadOnlyUpToALimit(t *testing.T) {
+	withStuckSync(t, func(r *journalRig, g *gate) {
+		const size = 100 << 10
+		l := r.log(0)
+		fetch := func() bool {
+			r.must(l.AppendFetched(batch(r.t, 1, record.BuilderOptions{BaseOffset: l.EndOffset()}, strings.Repeat("x", size)), 0))
+			return FlushAhead([]Fetched{{l, size}})
+		}
+		ahead := 0
+		for ahead < 2*unflushedAhead && fetch() {
+			ahead += size
+		}
+		if ahead > unflushedAhead || ahead < unflushedAhead-2*size {
+			t.Errorf("%d bytes went ahead", ahead)
+		}
+		close(g.open)
+		FlushFetched([]*Log{l})
+		if l.FlushedOffset() != l.EndOffset() || !fetch() {
+			t.Error("the flush has not made room")
 		}
 	})
 }

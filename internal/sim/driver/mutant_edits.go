@@ -108,6 +108,12 @@ var mutantEdits = []edit{
 	{file: "storage/buffer_file.go", find: `f.free(to)`, with: `@; if mutant.Is("buffer-frees-later-bytes") { f.free(math.MaxInt64) }`},
 	{file: "storage/sync_journaled.go", find: `j.noteSynced(logs, position)`, with: `if mutant.Is("visit-covers-later-entries") { position = j.position() }; @`},
 
+	// Followers that receive while they flush.
+	{file: "replica/follower.go", find: `if p.awaitsFlush(f.Log, end)`, with: `@ && !mutant.Is("follower-tells-unflushed")`},
+	{file: "replication/follower_report.go", find: `at.Offset = f.stored`, with: `if !mutant.Is("read-position-counted") { @ }`},
+	{file: "replication/read_ahead.go", find: `if ok && stored > c.stored {`, with: `@ if mutant.Is("report-covers-later-records") { stored = c.told.Offset }`},
+	{file: "replica/leadership.go", find: `if p.durable.Load()`, with: `@ && !mutant.Is("new-leader-counts-unflushed")`},
+
 	// Maintenance.
 	{file: "broker/join.go", find: `case !n.static.Metadata.NeverJoin`, with: `@ && !mutant.Is("voter-does-not-rejoin")`},
 	{file: "broker/join.go", find: `reason != nil && !n.votes()`, with: `@ && !mutant.Is("ready-before-voting")`},
