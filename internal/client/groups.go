@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/protocol"
 )
 
 // The types of groups as ListGroups names them, in lower case.
@@ -32,6 +34,18 @@ type ListedGroup struct {
 func ListGroups(ctx context.Context, cl *kgo.Client, states, types []string) ([]ListedGroup, error) {
 	req := kmsg.NewPtrListGroupsRequest()
 	req.StatesFilter, req.TypesFilter = states, types
+	return listGroups(ctx, cl, req)
+}
+
+// ListActiveGroups is ListGroups with protocol.ActiveTag.
+func ListActiveGroups(ctx context.Context, cl *kgo.Client, states []string) ([]ListedGroup, error) {
+	req := kmsg.NewPtrListGroupsRequest()
+	req.StatesFilter = states
+	req.UnknownTags.Set(protocol.ActiveTag, nil)
+	return listGroups(ctx, cl, req)
+}
+
+func listGroups(ctx context.Context, cl *kgo.Client, req *kmsg.ListGroupsRequest) ([]ListedGroup, error) {
 	groups := []ListedGroup{}
 	for _, shard := range cl.RequestSharded(ctx, req) {
 		if shard.Err != nil {

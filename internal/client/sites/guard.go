@@ -32,14 +32,28 @@ func seeClients(ctx context.Context, cl *kgo.Client, name string) (*link.Status,
 	return &all[0], nil
 }
 
-// readersOf leaves out the groups that are known to read none of some topics.
-func readersOf(ctx context.Context, cl *kgo.Client, groups, topics []string) (readers []string) {
-	if len(groups) == 0 || len(groups) >= link.MaxLines { // a full list may lack a reader
-		return groups
+// readersOf returns the groups of a site that may read some topics. seen are the groups that the mirror
+// reports there. It leaves out those that are known to read none of the topics.
+//
+// A mirror of only some topics does not report a group without commits, because it does not know what the
+// group reads. So the site's other groups count too, if they are known to read one of the topics.
+func readersOf(ctx context.Context, cl *kgo.Client, mirror *link.Settings, seen, topics []string) (readers []string) {
+	if len(seen) >= link.MaxLines { // a full list may lack a reader
+		return seen
+	}
+	groups := slices.Clone(seen)
+	stable, _ := client.ListActiveGroups(ctx, cl, []string{"Stable"}) // without them, the mirror's report stands
+	for _, g := range stable {
+		if mirror.SelectsGroup(g.Name) && !slices.Contains(seen, g.Name) {
+			groups = append(groups, g.Name)
+		}
+	}
+	if len(groups) == 0 {
+		return nil
 	}
 	described, err := client.DescribeGroups(ctx, cl, groups)
 	if err != nil {
-		return groups
+		return seen
 	}
 	for _, g := range described {
 		var assigned []string
@@ -48,7 +62,7 @@ func readersOf(ctx context.Context, cl *kgo.Client, groups, topics []string) (re
 				assigned = append(assigned, t.Topic)
 			}
 		}
-		unknown := g.State != "Stable" || len(assigned) == 0
+		unknown := (g.State != "Stable" || len(assigned) == 0) && slices.Contains(seen, g.Name)
 		if unknown || slices.ContainsFunc(assigned, func(name string) bool { return slices.Contains(topics, name) }) {
 			readers = append(readers, g.Name)
 		}

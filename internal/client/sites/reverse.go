@@ -261,7 +261,7 @@ func (r *Reversal) consumersToAwait(ctx context.Context, status *link.Status) []
 	for _, t := range status.Topics {
 		topics = append(topics, t.Name)
 	}
-	return readersOf(ctx, r.Old, status.Sites().Source.Consumers, topics)
+	return readersOf(ctx, r.Old, &status.Settings, status.Sites().Source.Consumers, topics)
 }
 
 // ofOtherSide marks the lines in which "here" means the new side.

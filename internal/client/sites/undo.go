@@ -107,7 +107,7 @@ func (u *Undo) checkClients(ctx context.Context, plan link.Result) (*link.Result
 		return found, nil
 	}
 	if seen := status.Sites(); seen != nil {
-		seen.Here.Consumers = readersOf(ctx, u.Client, seen.Here.Consumers, plan.Topics)
+		seen.Here.Consumers = readersOf(ctx, u.Client, &status.Settings, seen.Here.Consumers, plan.Topics)
 	}
 	switch why, tested := advice.UndoObstacle(status, &plan); {
 	case why == "":

@@ -41,17 +41,23 @@ func TestPlannedReversalWaitsForAGroupWithoutCommits(t *testing.T) {
 	t.Parallel()
 	a, b := startSite(t, smallCoordinators), startSite(t, smallCoordinators)
 	a.want("topic create orders", succeeds)
-	b.want("mirror create m --from "+a.node.Addr(), succeeds)
+	a.want("topic create local", succeeds)
+	b.want("mirror create m --exclude local --from "+a.node.Addr(), succeeds) // such a mirror reports no group without commits
 	reverse := "mirror reverse m --from " + b.node.Addr()
 	b.await("mirror status m", "Next step: Nothing needs you", succeeds)
+	join := func(group, topic string) *kgo.Client {
+		consumer, err := kgo.NewClient(kgo.SeedBrokers(a.node.Addr()), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(consumer.Close)
+		a.await("group describe "+group, "Stable", topic)
+		return consumer
+	}
+	join("cache", "local")
 	a.await(reverse, succeeds)
 
-	consumer, err := kgo.NewClient(kgo.SeedBrokers(a.node.Addr()), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer consumer.Close()
-	a.await("group describe billing", "Stable")
+	consumer := join("billing", "orders")
 	a.want(reverse+" --execute --wait 1ms", "Obstacles: .*billing.*give --active-clients", "exit 1$")
 	a.want(reverse+" --active-groups", succeeds)
 	a.want(reverse+" --active-clients", succeeds)
