@@ -79,6 +79,26 @@ func TestMirrorGoesOnUnderAQuota(t *testing.T) {
 	})
 }
 
+// Ottla sends the records that exceed a quota, and then demands a pause.
+func TestLongPauseForAQuotaIsAProblem(t *testing.T) {
+	withOldKafka(t, 1, func(t *testing.T, k *oldKafka, mirror *site) {
+		k.add(valuesAt(0, "a"))
+		mirror.follow(oldAddr)
+		mirror.awaitValues("t", "a")
+		k.with(func() { k.fetched = func(resp *kmsg.FetchResponse) { resp.ThrottleMillis = 100_000 } })
+		elapse(20 * time.Second)
+		k.with(func() { k.fetched = func(*kmsg.FetchResponse) {} })
+		k.add(valuesAt(1, "b"))
+		mirror.awaitProblem("raise the quota")
+		if _, seconds := mirror.status().Topic("t").Lag(); seconds < 15 {
+			t.Errorf("the mirror has not asked the source for 20 s, and shows a lag of %.1f s", seconds)
+		}
+		elapse(80 * time.Second)
+		mirror.awaitValues("t", "a", "b")
+		mirror.staysWell(5)
+	})
+}
+
 func TestPartitionThatDoesNotAdvanceIsAProblem(t *testing.T) {
 	for problem, change := range map[string]func(*kmsg.FetchResponseTopicPartition){
 		"returns no records": func(p *kmsg.FetchResponseTopicPartition) { p.RecordBatches = nil },

@@ -185,6 +185,7 @@ func (f *fetcher) fetch(ctx context.Context, v view, src *source) error {
 		f.ahead, interval = f.send(ctx, v, src, following), 0
 	}
 	f.deliver(ctx, v, c)
+	f.noteThrottle(c.throttle)
 	f.pause(ctx, max(f.pace(c.sent, c.bytes, v.Rate), c.throttle))
 	xsync.Sleep(ctx, c.sent.elapsed+interval-f.host.Elapsed())
 	return nil
@@ -198,6 +199,16 @@ func (f *fetcher) awaitQuota(ctx context.Context, c *call) {
 		}
 	}
 	f.pause(ctx, min(c.throttle, maxRefusal))
+}
+
+// noteThrottle makes a long pause for a quota a problem of the partitions. Ottla sends the records and then
+// demands such a pause, where Kafka would refuse the fetch.
+func (f *fetcher) noteThrottle(pause time.Duration) {
+	if pause > maxRefusal {
+		for _, r := range f.routes {
+			r.p.update(func() { r.p.throttledUntil = f.host.Elapsed() + pause })
+		}
+	}
 }
 
 // pause waits for a rate or a quota.

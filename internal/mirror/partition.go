@@ -49,6 +49,8 @@ type partition struct {
 	// the last fetch that was answered was sent, or the end of a pause that a rate or a quota asks for.
 	failingSince, failedAt, retryAt, heardAt, quietAt time.Duration
 	sourceStart, sourceEnd                            int64
+	// throttledUntil is the end of a pause above maxRefusal that the source has demanded for a quota.
+	throttledUntil time.Duration
 	// At currentMs the log had all that the source had. The same holds for goal.ms once it reaches goal.end.
 	currentMs int64
 	goal      struct{ ms, end int64 }
@@ -204,6 +206,7 @@ func (p *partition) describe(v view) link.Partition {
 		d.Stop = p.stop
 	}
 	answers, blocked := p.judge(now.elapsed)
+	throttled := p.throttledUntil - now.elapsed
 	if v.Consistent {
 		d.Gaps = p.gaps.describe(now.elapsed)
 	}
@@ -214,6 +217,8 @@ func (p *partition) describe(v view) link.Partition {
 	case d.Diverged:
 	case phase != config.Mirroring:
 		d.Problem, d.Matches = "", false
+	case throttled > 0 && d.Stop == "":
+		d.Problem, blocked = throttledFor(throttled), true
 	case d.Matches && !answers:
 		d.Problem, d.Matches, blocked = cmp.Or(d.Problem, "the source does not answer"), false, true
 	case !d.Matches && d.Problem == "":
@@ -223,10 +228,16 @@ func (p *partition) describe(v view) link.Partition {
 		d.Stop = link.Differs
 	}
 	p.describeLog(v, &d)
-	if d.Lag() > 0 || !d.Matches {
+	// During a long pause for a rate or a quota, the source may have got records that the lag does not show.
+	if d.Lag() > 0 || !d.Matches || now.ms-d.CurrentMs > patience.Milliseconds() {
 		d.LagSeconds = max(0, float64(now.ms-max(d.CurrentMs, p.beganMs))/1000)
 	}
 	return d
+}
+
+func throttledFor(left time.Duration) string {
+	return fmt.Sprintf("the source has paused the copy for a quota, for another %v: raise the quota of the mirror's login, which applies after this pause",
+		left.Round(time.Second))
 }
 
 // judge is called with mu held. A partition is blocked if its failures have lasted, or if it has no

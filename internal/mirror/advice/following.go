@@ -64,7 +64,7 @@ func (s state) failing() []string {
 	return s.withPartition(func(p link.Partition) bool { return p.Problem != "" && p.Stop == "" })
 }
 
-// firstToRepair prefers a problem of such a topic, because the advice for the other topics waits until it has ended.
+// firstToRepair prefers the problem of a failing topic, because the advice for the other topics waits until it has ended.
 func (s state) firstToRepair(problems []string) string {
 	for _, topic := range s.failing() {
 		if i := slices.IndexFunc(problems, func(line string) bool { return strings.HasPrefix(line, "topic "+topic+": ") }); i >= 0 {
