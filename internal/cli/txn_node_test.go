@@ -74,7 +74,7 @@ func TestTxnCommands(t *testing.T) {
 	want("bench txn load --producers 2 -p 3 --records-per-txn 3 --records 30 --duration 0 --format json", "", 0, `"requests": 10,`)
 	want("bench txn load --records 2 --duration 0", "", 0, `(?s)latency of a transaction.*\nof its commit +[0-9]`)
 	want("bench txn load --records 3 --duration 0 --format json", "", 0, `"commit_ms": {\s+"of": "commit",\s+"count": 3,`)
-	want("bench txn load --rate 0.001 --duration 300ms --format json", "", 0, `"requests": 1,`)
+	want("bench txn load --rate 10 --records 3 --duration 0 --format json", "", 0, `"seconds": (0\.[2-9]|[1-9])`) // the third is due after 0.2 s
 	want("bench consume t --once --duration 0", "", 0, "^7 records") // it ends with a marker
 }
 
