@@ -52,7 +52,7 @@ func (h *Handler) fetchForFollower(ctx context.Context, r *Request, req *protoco
 	default:
 		f.session.Wait(ctx)
 	}
-	return f.reply, nil
+	return f.reply, nil //nolint:nilerr // the response has the error
 }
 
 // flushReport takes the offsets that a follower has flushed since its last Fetch. The rights were checked

@@ -75,7 +75,7 @@ func TestTxnCommands(t *testing.T) {
 	want("bench txn load --records 2 --duration 0", "", 0, `(?s)latency of a transaction.*\nof its commit +[0-9]`)
 	want("bench txn load --records 3 --duration 0 --format json", "", 0, `"commit_ms": {\s+"of": "commit",\s+"count": 3,`)
 	want("bench txn load --rate 10 --records 3 --duration 0 --format json", "", 0, `"seconds": (0\.[2-9]|[1-9])`) // the third is due after 0.2 s
-	want("bench consume t --once --duration 0", "", 0, "^7 records") // it ends with a marker
+	want("bench consume t --once --duration 0", "", 0, "^7 records")                                              // it ends with a marker
 }
 
 type version11 struct{ *kmsg.ProduceRequest }
