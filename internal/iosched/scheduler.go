@@ -4,7 +4,7 @@
 // Flushes for acknowledgements therefore never wait here. All other I/O does: it is admitted
 // in small steps, while the steps in flight fit into a window that follows the flush latency.
 //
-// Start reading at Scheduler, then window.go.
+// Start reading at Scheduler, then window.go. budget.go tells flushes what the disk has to spare.
 package iosched
 
 import (
@@ -31,6 +31,7 @@ type Scheduler struct {
 
 	mu       sync.Mutex
 	window   window
+	budget   budget
 	inFlight int64 // cost
 	queues   [NumKinds]queue
 	waiting  int
@@ -74,7 +75,7 @@ const (
 
 // New returns a Scheduler that reads the time from now.
 func New(now func() time.Time) *Scheduler {
-	return &Scheduler{now: now, window: window{bytes: minWindow}}
+	return &Scheduler{now: now, window: window{bytes: minWindow}, budget: budget{updated: now()}}
 }
 
 // ErrNeedless tells Do that other work has done the I/O meanwhile. Its bytes are not counted.
@@ -114,6 +115,7 @@ func (s *Scheduler) finish(r Request, cost int64, waited time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.counts[r.Kind].add(1, r.Bytes, waited)
+	s.budget.charge(s.now(), 1, r.Bytes)
 	s.inFlight -= cost
 	s.admit(false)
 }
@@ -187,6 +189,7 @@ func (s *Scheduler) Count(kind Kind, operations int, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.counts[kind].add(operations, bytes, 0)
+	s.budget.charge(s.now(), operations, bytes)
 }
 
 // Pacing tells whether the disk has lately flushed for acknowledgements. Otherwise a caller
