@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -20,7 +21,7 @@ import (
 //     action when the record is committed (T8). The action reports to marked.
 //  3. A request that needs the transaction before it to be complete waits in a queue of its id.
 //     It is decided again after the Complete record, or refused with CONCURRENT_TRANSACTIONS
-//     after maxWait.
+//     after maxWait. Waiting additions are written in one batch with the Complete record.
 //  4. Timeouts run on the monotonic clock. Only a load compares with the record's start time.
 //  5. An append may fail. So a step that must succeed sets a timer for its repetition, and Apply
 //     cancels the timer.
@@ -143,7 +144,7 @@ func (m *Machine) Apply(r coordinator.Record, _ coordinator.Origin) error {
 	t.state = s
 	m.ids.put(id, t)
 	m.timers.Cancel(timerKey{id, completeTimer})
-	if s.State != ongoing {
+	if s.State != ongoing && !s.complete() { // the batch with Complete may also begin the next transaction
 		m.timers.Cancel(timerKey{id, abortTimer})
 	}
 	if s.complete() && len(t.waiting) > 0 {
@@ -260,8 +261,12 @@ func (m *Machine) resume(at coordinator.Moment, id string, t *transaction) coord
 
 func (m *Machine) answer(at coordinator.Moment, to coordinator.Ticket, id string, d decision) coordinator.Output {
 	out := m.write(at, id, d.write)
-	out.Replies = []coordinator.Reply{{To: to, Response: &result{code: d.code, producer: d.producer}}}
+	out.Replies = []coordinator.Reply{d.reply(to)}
 	return out
+}
+
+func (d decision) reply(to coordinator.Ticket) coordinator.Reply {
+	return coordinator.Reply{To: to, Response: &result{code: d.code, producer: d.producer}}
 }
 
 // write returns the output that makes s the state of an id. s may be nil.
@@ -292,7 +297,33 @@ func (m *Machine) marked(at coordinator.Moment, id string) coordinator.Output {
 	} else {
 		m.totals.aborted.Add(1)
 	}
-	return m.complete(at, id, t)
+	out := m.complete(at, id, t)
+	m.addWaiting(at, id, t, &out)
+	return out
+}
+
+// addWaiting decides the additions at the front of the queue, as if the Complete record in out were
+// applied. It puts one record for all of them into the same batch, so that they share its flush.
+func (m *Machine) addWaiting(at coordinator.Moment, id string, t *transaction, out *coordinator.Output) {
+	if len(t.waiting) == 0 {
+		return
+	}
+	next := transaction{state: t.completed(at, t.successor())}
+	next.neverAborted = false // the record does not have the field
+	next.inheritNeverAborted(t.state)
+	for ; len(t.waiting) > 0; t.waiting = t.waiting[1:] {
+		add, ok := t.waiting[0].request.(*Add)
+		if !ok {
+			break
+		}
+		d := add.decide(m, at, &next)
+		next.state = cmp.Or(d.write, next.state)
+		out.Replies = append(out.Replies, d.reply(t.waiting[0].to))
+	}
+	if next.State == ongoing {
+		out.Records = append(out.Records, next.record(at, id))
+		out.Ending = false // a full disk refuses the batch, and the completeTimer then writes Complete alone
+	}
 }
 
 func (m *Machine) complete(at coordinator.Moment, id string, t *transaction) coordinator.Output {
