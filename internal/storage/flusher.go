@@ -19,7 +19,7 @@ import (
 // a timer, and a single append waits for a single flush.
 //
 //  1. Take the queue and capture the state of each log: end offset, dirty segments,
-//     generation. A log is in one round at a time.
+//     generation.
 //  2. Write small appends to the journal. Sync the other logs: a few by fdatasync, several at once;
 //     many by one syncfs (ottla.flush.method). That is one commit of the file system. It is avoided if
 //     it would also write much that no acknowledgement waits for.
@@ -27,6 +27,9 @@ import (
 //     without holding a lock of that log.
 //  4. Wake those who wait for that log (flusher_queue.go). Unflushed data is at most
 //     the limit of flusher_limit.go, plus one batch per appender.
+//
+// While the disk has operations to spare, the next round does not wait for the write to the journal, and
+// may take the same logs (flusher_turn.go). A log that is being synced waits for that sync.
 //
 // The next round does not wait for the last few calls of fdatasync, so one slow file delays only its own
 // log. It waits while many remain: the disk is busy then, and larger rounds cost it less.
@@ -64,11 +67,15 @@ type flusher struct {
 	mu sync.Mutex
 	// queue has the logs of the next round.
 	queue []*Log
-	// spare is the queue of the previous round, for reuse.
-	spare []*Log
-	// taken is the number of logs that rounds have taken, and have yet to flush.
+	// turnTaken is true while a round keeps the next one from beginning.
+	turnTaken bool
+	// writing is the number of rounds that have passed their turn, and wait for their frames.
+	writing int
+	// timer wakes a goroutine when the disk can spare a further write. It is nil until it is needed.
+	timer *time.Timer
+	// taken is the number of logs that rounds have taken, and that no other round may take yet.
 	taken int
-	// unflushed is the size of the appends to the queued and the taken logs. A fetcher that waits for
+	// unflushed is the size of the appends that rounds have yet to flush. A fetcher that waits for
 	// its flush does not add to it.
 	unflushed int64
 	// limit is the value of unflushed above which an append waits for its flush.
@@ -132,10 +139,10 @@ func (f *flusher) syncers() []*vfs.Syncer {
 // start starts the flushing, which continues until end.
 func (f *flusher) start() {
 	f.started.Store(true)
-	f.onSignal(f.wake, func() {
-		f.beginRound(f.running.Go)
-		f.awaitTaken(syncfsLogs - 1)
-	})
+	for range iosched.MaxOverlap {
+		r := new(runningRound)
+		f.onSignal(f.wake, func() { f.work(r) })
+	}
 	f.onSignal(f.dir.background.wake, f.dir.background.round)
 	if j := f.dir.journal; j != nil {
 		f.onSignal(j.wake, j.maintain)
@@ -176,7 +183,7 @@ func (f *flusher) close() (err error) {
 	return err
 }
 
-// runningRound is a round that has begun.
+// runningRound is a round that has begun. A goroutine reuses it for all its rounds.
 type runningRound struct {
 	number int64
 	// all is true if the round syncs every dirty log.
@@ -185,29 +192,35 @@ type runningRound struct {
 	start time.Time
 	// timed is nil unless the round has a durable log.
 	timed *timedFlush
+	// logs are the logs that it has taken. journal.flush removes the logs that need a sync.
+	logs []*Log
+	jobs []journalJob
+	// passed is true once the round has passed its turn. bytes is then its part of flusher.unflushed.
+	passed bool
+	bytes  int64
 }
 
 // round flushes the queued logs in the caller's goroutine.
-func (f *flusher) round() { f.beginRound(func(syncs func()) { syncs() }) }
+func (f *flusher) round() { f.runRound(new(runningRound), func(syncs func()) { syncs() }) }
 
-// beginRound flushes the queued logs, but passes the calls of fdatasync to detach. An error takes the dir
+// runRound flushes the queued logs, but passes the calls of fdatasync to detach. An error takes the dir
 // offline, which informs the owners.
-func (f *flusher) beginRound(detach func(syncs func())) {
-	r, logs := f.take()
-	defer f.reuse(logs)
-	r.start, r.empty = f.dir.env.now(), len(logs) == 0
-	if slices.ContainsFunc(logs, (*Log).durable) {
+func (f *flusher) runRound(r *runningRound, detach func(syncs func())) {
+	f.take(r)
+	defer clear(r.logs)
+	r.start, r.empty = f.dir.env.now(), len(r.logs) == 0
+	if slices.ContainsFunc(r.logs, (*Log).durable) {
 		r.timed = new(f.dir.flushes.begin(r.start))
 	}
-	flushed, rest := logs[:0], logs
-	if !r.all { // a round of all logs must sync them, or their files would stay open
-		flushed, rest = f.dir.journal.flush(logs)
+	rest := f.dir.journal.flush(r)
+	if !r.passed {
+		defer f.endTurn()
 	}
 	if len(rest) == 0 {
-		f.endRound(r, flushed)
+		f.endRound(r, r.logs)
 		return
 	}
-	f.release(r.number, flushed...)
+	f.release(r, r.logs...)
 	switch began := f.dir.env.now(); {
 	case r.all && f.bulk(len(rest)) || f.usesSyncfs(rest):
 		f.flushTogether(iosched.Flush, rest, f.syncer)
@@ -216,20 +229,20 @@ func (f *flusher) beginRound(detach func(syncs func())) {
 	case r.all:
 		f.syncEach(r, rest)
 	default:
-		own := slices.Clone(rest)
-		detach(func() { f.syncEach(r, own) })
+		round, logs := *r, slices.Clone(rest)
+		detach(func() { f.syncEach(&round, logs) })
 	}
 }
 
 // syncEach ends a round with an fdatasync for each log.
-func (f *flusher) syncEach(r runningRound, logs []*Log) {
+func (f *flusher) syncEach(r *runningRound, logs []*Log) {
 	began := f.dir.env.now()
 	f.dir.count(iosched.Flush, logs)
 	var ended counter
 	parallel(len(logs), f.width(), func(i int) {
 		_ = logs[i].Flush()
 		if ended.take() < len(logs)-1 {
-			f.release(r.number, logs[i])
+			f.release(r, logs[i])
 			return
 		}
 		f.reportSyncs(began, logs)
@@ -238,7 +251,7 @@ func (f *flusher) syncEach(r runningRound, logs []*Log) {
 }
 
 // endRound measures a round, and releases its last logs.
-func (f *flusher) endRound(r runningRound, last []*Log) {
+func (f *flusher) endRound(r *runningRound, last []*Log) {
 	ended := f.dir.env.now()
 	if r.timed != nil {
 		f.dir.flushes.end(*r.timed, ended)
@@ -252,7 +265,7 @@ func (f *flusher) endRound(r runningRound, last []*Log) {
 	if r.all {
 		f.allDone++
 	}
-	f.releaseHeld(r.number, last)
+	f.releaseHeld(r, last)
 	if j := f.dir.journal; j != nil && f.idle() {
 		j.bypassed.Store(false)
 	}

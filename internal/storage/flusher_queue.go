@@ -1,17 +1,13 @@
 package storage
 
-import (
-	"slices"
-
-	"ottla/internal/xsync"
-)
+import "slices"
 
 // flusherPlace is the place of a log in the rounds of its flusher. It is guarded by flusher.mu.
 type flusherPlace struct {
 	// queued is true if the log waits for a round. While taken is true as well, it is not in
 	// flusher.queue yet.
 	queued bool
-	// taken is true from the beginning of the log's round until that has flushed the log.
+	// taken is true from the beginning of the log's round until that has flushed the log, or has passed its turn.
 	taken bool
 	// queuedBytes and takenBytes are the log's part of flusher.unflushed.
 	queuedBytes, takenBytes int64
@@ -39,25 +35,25 @@ func (f *flusher) enqueue(l *Log, bytes int64) {
 
 // push puts a log into the queue. The caller holds mu.
 func (f *flusher) push(l *Log) {
-	if f.queue = append(f.queue, l); len(f.queue) == 1 {
-		xsync.Signal(f.wake)
+	f.queue = append(f.queue, l)
+	if len(f.queue) == 1 {
+		f.schedule()
 	}
 }
 
-// take begins a round, and returns its logs.
-func (f *flusher) take() (r runningRound, logs []*Log) {
-	r.all = f.queueDirty()
+// take begins a round with the queued logs.
+func (f *flusher) take(r *runningRound) {
+	all, spare := f.queueDirty(), r.logs[:0]
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.begun++
-	r.number, logs = f.begun, f.queue
-	f.queue, f.spare = f.spare[:0], nil
-	f.taken += len(logs)
-	for _, l := range logs {
+	*r = runningRound{number: f.begun, all: all, logs: f.queue, jobs: r.jobs}
+	f.queue = spare
+	f.taken += len(r.logs)
+	for _, l := range r.logs {
 		p := &l.inFlusher
 		p.queued, p.taken, p.queuedBytes, p.takenBytes = false, true, 0, p.queuedBytes
 	}
-	return r, logs
 }
 
 // queueDirty queues every dirty log, if flushDirty has asked for that.
@@ -66,11 +62,13 @@ func (f *flusher) queueDirty() (asked bool) {
 	if asked, f.all = f.all, false; asked {
 		f.allBegun++
 	}
+	for asked && f.taken > 0 { // a taken log would miss the round
+		f.settled.Wait()
+	}
 	f.mu.Unlock()
 	if !asked {
 		return false
 	}
-	f.awaitTaken(0) // a taken log would miss the round
 	dirty := slices.DeleteFunc(f.dir.manager.list(f.dir), func(l *Log) bool { return !l.dirty() })
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -80,48 +78,47 @@ func (f *flusher) queueDirty() (asked bool) {
 	return true
 }
 
-// reuse keeps the memory of a list that take has returned.
-func (f *flusher) reuse(logs []*Log) {
-	clear(logs)
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.spare = logs[:0]
-}
-
 // release records that a round has flushed some of its logs, or has failed to.
-func (f *flusher) release(round int64, logs ...*Log) {
+func (f *flusher) release(r *runningRound, logs ...*Log) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.releaseHeld(round, logs)
+	f.releaseHeld(r, logs)
 }
 
-func (f *flusher) releaseHeld(round int64, logs []*Log) {
-	f.taken -= len(logs)
+func (f *flusher) releaseHeld(r *runningRound, logs []*Log) {
+	if r.passed { // the round releases all its logs at once, and its goroutine then looks for the next round
+		f.unflushed -= r.bytes
+		f.writing--
+	} else {
+		f.unflushed -= f.untake(logs)
+		f.schedule()
+	}
 	for _, l := range logs {
-		p := &l.inFlusher
-		f.unflushed -= p.takenBytes
-		p.taken, p.takenBytes, p.flushedIn = false, 0, round
-		if p.queued {
-			f.push(l)
-		}
+		l.inFlusher.flushedIn = max(l.inFlusher.flushedIn, r.number)
 	}
 	f.settled.Broadcast()
 }
 
-// awaitTaken waits until the rounds have at most so many logs left to flush.
-func (f *flusher) awaitTaken(most int) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for f.taken > most {
-		f.settled.Wait()
+// untake lets later rounds take the logs, and returns the size of the appends for which they were taken.
+// The caller holds mu.
+func (f *flusher) untake(logs []*Log) (bytes int64) {
+	f.taken -= len(logs)
+	for _, l := range logs {
+		p := &l.inFlusher
+		bytes += p.takenBytes
+		p.taken, p.takenBytes = false, 0
+		if p.queued {
+			f.queue = append(f.queue, l)
+		}
 	}
+	return bytes
 }
 
 // works tells whether further rounds will come. The caller holds mu.
 func (f *flusher) works() bool { return !f.ended && f.dir.failed() == nil }
 
 // idle tells whether no log is in a round or waits for one. The caller holds mu.
-func (f *flusher) idle() bool { return f.taken == 0 && len(f.queue) == 0 }
+func (f *flusher) idle() bool { return f.taken == 0 && f.writing == 0 && len(f.queue) == 0 }
 
 func (f *flusher) busy() bool {
 	f.mu.Lock()
@@ -138,7 +135,7 @@ func (f *flusher) flushDirty() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.all = true
-	xsync.Signal(f.wake)
+	f.schedule()
 	for next := f.allBegun + 1; f.allDone < next && f.works(); {
 		f.settled.Wait()
 	}

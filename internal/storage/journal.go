@@ -4,7 +4,6 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"ottla/internal/iosched"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 	"ottla/internal/xsync"
@@ -16,15 +15,16 @@ import (
 //
 //  1. Appends are written to their segments as usual, or wait in the buffer (buffer.go).
 //  2. A round of the flusher copies the new bytes of its logs into one frame and writes it
-//     (journal_round.go). They now count as flushed.
+//     (journal_round.go). They count as flushed when that frame and all earlier ones are durable
+//     (journal_frame.go).
 //  3. A checkpoint syncs the segments, and writes frames that make the earlier ones obsolete. It
 //     runs beside the rounds, and when the dir is idle (journal_checkpoint.go).
 //  4. A log makes its own entries obsolete before it is truncated or removed (journal_leave.go).
 //     So an entry never contradicts its segment.
 //  5. After a crash the recovery appends what the segments lack (journal_replay.go).
 //
-// A round syncs its segments instead if that costs less (journal_choice.go). Otherwise it waits
-// for room in the ring. journal_load.go adapts the ring to the load.
+// A round syncs its segments instead if the disk is busy and that costs less (journal_choice.go).
+// Otherwise it waits for room in the ring. journal_load.go adapts the ring to the load.
 //
 // Rejected: preallocated segments. They save at most a tenth of the CPU time, while the journal saves
 // half.
@@ -54,25 +54,22 @@ type journal struct {
 	percentUsed atomic.Int64
 	// start is the position of the first frame that is still needed. It changes under maintaining and mu.
 	start atomic.Int64
-
-	// The following fields belong to the goroutine of the flusher.
-
-	// rounds counts the rounds that could not use the file. A round of many logs counts several times.
-	rounds int64
-	// jobs is memory that each round reuses.
-	jobs []journalJob
+	// durable is the position below which all frames are durable.
+	durable atomic.Int64
+	// noSpace is set if the disk is full and the file system copies on write. The next checkpoint removes the file.
+	noSpace atomic.Bool
 
 	// maintaining is held during a step of a checkpoint, and while the file is made, enlarged or removed.
 	maintaining xsync.QueuedMutex
 	// idleChecks counts the consecutive calls of syncIfIdle that found the dir idle. It is guarded by maintaining.
 	idleChecks int
 
-	// mu is held while a frame or the header is written.
+	// mu is held while a frame is built, and during all writes except those of the rounds.
 	mu xsync.Mutex
 
 	// The following fields change only while both maintaining and mu are held. Either lock is enough to read them.
 
-	// file is nil while there is no file.
+	// file is the descriptor for the header and for growth. It is nil while there is no file.
 	file vfs.File
 	id   logfile.JournalID
 	// latest is the checkpoint that runs, or else the last one.
@@ -82,15 +79,20 @@ type journal struct {
 
 	// The remaining fields are guarded by mu alone.
 
-	// buf is the memory in which each frame is built.
-	buf []byte
+	writers []frameWriter
+	// last is the write of the file's newest frame, or nil.
+	last *frameWrite
+	// frameBytes limits the size of a frame.
+	frameBytes int
+	// rounds counts the rounds that could not use the file. A round of many logs counts several times.
+	rounds int64
 	// version is the version in the file's header.
 	version logfile.JournalVersion
-	// endOfV2 is the position after the last frame that needs version 2.
-	endOfV2 int64
+	// endOf has, for each version, the position after the last frame that needs it.
+	endOf [logfile.JournalV3 + 1]int64
 	// size is the number of bytes of the ring.
 	size int64
-	// end is the position after the last frame. A position counts all bytes that the journal has
+	// end is the position after the last sealed frame. A position counts all bytes that the journal has
 	// passed. So it only grows, also from one file to the next.
 	end int64
 	// origin is a position that falls on the first byte of the ring.
@@ -105,8 +107,6 @@ type journal struct {
 	entriesEnd int64
 	// used is true if a round has used the file since the last call of syncIfIdle.
 	used bool
-	// noSpace is set if the disk is full and the file system copies on write. The next checkpoint removes the file.
-	noSpace bool
 }
 
 // offset returns the place of a position in the ring. The caller holds mu.
@@ -122,40 +122,6 @@ func (j *journal) place(n int) (position int64, free bool) {
 	}
 	// One block stays free, for the frame with which a checkpoint moves the start.
 	return position, position+length < j.start.Load()+j.size
-}
-
-// write makes a frame durable. The frame declares that all frames below start are obsolete. version is
-// the lowest version that can replay it. The caller holds mu.
-func (j *journal) write(frame []byte, start int64, version logfile.JournalVersion) error {
-	if err := j.setVersion(max(version, j.version)); err != nil {
-		return err
-	}
-	position, _ := j.place(len(frame))
-	frame = j.id.SealFrame(frame, position, start)
-	j.end = position + int64(len(frame))
-	if version == logfile.JournalV2 {
-		j.endOfV2 = j.end
-	}
-	began := j.dir.env.now()
-	err := j.writeAt(frame, logfile.JournalBlock+j.offset(position))
-	j.dir.flusher.report(began)
-	j.unsynced.Store(j.end - start)
-	j.percentUsed.Store((j.end - start) * 100 / j.size)
-	return err
-}
-
-// writeAt makes blocks of the file durable. The caller holds mu.
-func (j *journal) writeAt(blocks []byte, offset int64) error {
-	_, err := j.file.WriteAt(blocks, offset)
-	if err == nil {
-		err = j.file.Sync()
-	}
-	j.dir.disk.Count(iosched.Journal, 1, int64(len(blocks)))
-	j.noSpace = vfs.IsNoSpace(err)
-	if err != nil && !j.noSpace {
-		return j.dir.fail(err)
-	}
-	return err
 }
 
 // maintain does the work that a round should not wait for.
@@ -185,7 +151,7 @@ func (j *journal) maintainRing(full bool) (more bool) {
 	j.mu.Lock()
 	j.extend()
 	due, wraps := full || j.stepDue(), j.wraps()
-	small := j.mustGrow() && !j.noSpace && !j.bypassed.Load() // while rounds bypass the journal, the disk has no time for zeros
+	small := j.mustGrow() && !j.noSpace.Load() && !j.bypassed.Load() // while rounds bypass the journal, the disk has no time for zeros
 	j.mu.Unlock()
 	switch {
 	case small && (!due || !wraps): // grow first, because a ring that is too small always needs a checkpoint

@@ -69,7 +69,7 @@ func (j *journal) checkpointHeld() error {
 
 // needsCheckpoint tells whether a new checkpoint is due. The caller holds mu.
 func (j *journal) needsCheckpoint() bool {
-	return j.noSpace || j.end-j.latest.from >= j.size/ringParts
+	return j.noSpace.Load() || j.end-j.latest.from >= j.size/ringParts
 }
 
 // stepDue tells whether a checkpoint should begin or go on. The caller holds mu.
@@ -173,12 +173,11 @@ func (j *journal) freeSynced() error {
 // holds maintaining.
 func (j *journal) free(bytes int64) (err error) {
 	j.mu.Lock()
-	if needed := j.neededFrom(); needed-j.start.Load() > bytes && !j.noSpace {
+	if needed := j.neededFrom(); needed-j.start.Load() > bytes && !j.noSpace.Load() {
 		err = j.moveStart(needed)
 	}
-	noSpace := j.noSpace
 	j.mu.Unlock()
-	if noSpace {
+	if j.noSpace.Load() {
 		return j.remove()
 	}
 	return err
@@ -186,12 +185,13 @@ func (j *journal) free(bytes int64) (err error) {
 
 // moveStart makes the frames below a position obsolete. The caller holds mu.
 func (j *journal) moveStart(position int64) error {
-	if err := j.write(j.buf[:logfile.FrameHeaderLen], position, logfile.JournalV1); err != nil {
+	if err := j.writeAlone(nil, position, logfile.JournalV1); err != nil {
 		return err
 	}
 	j.start.Store(position)
-	if j.endOfV2 > position {
-		return nil
+	version := j.version
+	for version > logfile.JournalV1 && j.endOf[version] <= position {
+		version--
 	}
-	return j.setVersion(logfile.JournalV1)
+	return j.setVersion(version)
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"ottla/internal/iosched"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 )
@@ -59,10 +60,9 @@ func (j *journal) create() {
 	id := logfile.JournalID(d.env.newID())
 	wanted := bytes - logfile.JournalBlock
 	bytes = min(bytes, createBytes)
-	buf := vfs.AlignedBuffer(logfile.PaddedLen(int(bytes / ringFrames)))
-	file, err := d.writeEmptyJournal(vfs.Direct, id, bytes)
+	file, writers, err := d.writeEmptyJournal(vfs.Direct, id, bytes)
 	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
-		file, err = d.writeEmptyJournal(0, id, bytes)
+		file, writers, err = d.writeEmptyJournal(0, id, bytes)
 	}
 	if err != nil {
 		_ = d.env.fs.Remove(d.journalPath()) // it has no entry
@@ -71,14 +71,16 @@ func (j *journal) create() {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.file, j.id, j.buf, j.size = file, id, buf, bytes-logfile.JournalBlock
+	j.file, j.writers, j.id = file, writers, id
+	j.size, j.frameBytes = bytes-logfile.JournalBlock, logfile.PaddedLen(int(bytes/ringFrames))
 	j.origin, j.wanted, j.maxBytes = j.end, wanted, d.manager.options.JournalMaxBytes
 	j.version, j.latest = logfile.JournalV1, checkpoint{from: j.end, began: d.env.now()}
 	j.fileBytes.Store(bytes)
+	j.durable.Store(j.end)
 }
 
-// setVersion rewrites the header. The file has version 2 only while it has a needed frame of that
-// version, so that an earlier release can replay it most of the time. The caller holds mu.
+// setVersion rewrites the header. The file has a higher version only while it has a needed frame of
+// that version, so that an earlier release can replay it otherwise. The caller holds mu.
 func (j *journal) setVersion(version logfile.JournalVersion) error {
 	if version == j.version {
 		return nil
@@ -90,17 +92,18 @@ func (j *journal) setVersion(version logfile.JournalVersion) error {
 func (j *journal) writeHeader(version logfile.JournalVersion) error {
 	header := vfs.AlignedBuffer(logfile.JournalBlock)
 	j.id.PutHeader(header, version, j.fileBytes.Load())
-	err := j.writeAt(header, 0)
+	j.dir.disk.Count(iosched.Journal, 1, logfile.JournalBlock)
+	err := j.writeAt(j.file, header, 0)
 	if err == nil {
 		j.version = version
 	}
 	return err
 }
 
-func (d *dir) writeEmptyJournal(flag int, id logfile.JournalID, bytes int64) (vfs.File, error) {
+func (d *dir) writeEmptyJournal(flag int, id logfile.JournalID, bytes int64) (_ vfs.File, writers []frameWriter, _ error) {
 	f, err := d.env.fs.OpenFile(d.journalPath(), os.O_RDWR|os.O_CREATE|os.O_TRUNC|flag, 0o644)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	header := vfs.AlignedBuffer(logfile.JournalBlock)
 	id.PutHeader(header, logfile.JournalV1, 0)
@@ -115,10 +118,13 @@ func (d *dir) writeEmptyJournal(flag int, id logfile.JournalID, bytes int64) (vf
 	if err == nil {
 		err = cmp.Or(f.Sync(), d.env.fs.SyncDir(d.path))
 	}
-	if err != nil {
-		return nil, errors.Join(err, f.Close())
+	if err == nil {
+		writers, err = d.openWriters(flag)
 	}
-	return f, nil
+	if err != nil {
+		return nil, nil, errors.Join(err, f.Close())
+	}
+	return f, writers, nil
 }
 
 // remove syncs the logs that have entries, and then removes the file durably. The caller
@@ -164,13 +170,15 @@ func (j *journal) dropIfDeleted() error {
 	return nil
 }
 
+// closeFile waits for the writes in flight.
 func (j *journal) closeFile() (err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.file != nil {
-		err = j.file.Close()
+		err = errors.Join(closeWriters(j.writers), j.file.Close())
 	}
-	j.file, j.buf, j.noSpace, j.marked, j.wanted = nil, nil, false, false, 0
+	j.file, j.writers, j.last, j.marked, j.wanted = nil, nil, nil, false, 0
+	j.noSpace.Store(false)
 	j.fileBytes.Store(0)
 	return err
 }

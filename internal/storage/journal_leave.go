@@ -12,7 +12,8 @@ type leavingLog struct {
 
 // leaveJournal makes the entries of the log obsolete, before its bytes or its folder change.
 // It syncs the log, and writes an entry without batches. Logs that leave at the same time share
-// a frame. The caller holds write and flushing, so the log gets no new entries.
+// a frame. The caller holds write and flushing, so the log gets no new entries. When leaveJournal
+// returns, the writes of its earlier entries have ended, so none of them can raise its flushed offset.
 //
 // Rejected: a checkpoint, unless the ring is full. It syncs every log of the dir.
 func (l *Log) leaveJournal() error {
@@ -52,16 +53,14 @@ func (j *journal) endEntries(key logfile.PartitionKey) bool {
 // writeEnds writes one frame that ends the entries of all logs in a list, and tells whether it could.
 // The caller holds mu.
 func (j *journal) writeEnds(first *leavingLog) bool {
-	if !j.marked || j.noSpace || j.dir.failed() != nil {
+	if !j.marked || j.noSpace.Load() || j.dir.failed() != nil {
 		return false
 	}
-	frame := j.buf[:logfile.FrameHeaderLen]
+	var entries []byte
 	for ; first != nil; first = first.next {
-		if len(frame)+logfile.JournalEntryLen(first.key.Topic, 0) > len(j.buf) {
-			return false
-		}
-		frame = (&logfile.JournalEntry{PartitionKey: first.key}).AppendHeader(frame, 0)
+		entries = (&logfile.JournalEntry{PartitionKey: first.key}).AppendHeader(entries, 0)
 	}
-	_, free := j.place(len(frame))
-	return free && j.write(frame, j.start.Load(), logfile.JournalV2) == nil
+	size := logfile.FrameHeaderLen + len(entries)
+	_, free := j.place(size)
+	return free && size <= j.frameBytes && j.writeAlone(entries, j.start.Load(), logfile.JournalV2) == nil
 }

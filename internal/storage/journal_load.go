@@ -75,7 +75,7 @@ func (j *journal) grow() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.fileBytes.Store(to)
-	if !j.noSpace {
+	if !j.noSpace.Load() {
 		_ = j.writeHeader(j.version) // the dir is offline, or the next checkpoint removes the file
 	}
 }

@@ -54,7 +54,7 @@ func (r *journalRig) cutPowerAlways(logs int, flushed *[]string) {
 func TestLargeRoundStaysInTheJournal(t *testing.T) {
 	r, flushed := newJournalRig(t, 4), []string{"first"}
 	r.cutPowerAlways(4, &flushed)
-	value := strings.Repeat("x", len(r.journal().buf)/3)
+	value := strings.Repeat("x", r.journal().frameBytes/3)
 	if n := r.syncs(func() { r.round(value) }); n != 2 || !r.log(3).needsJournal() {
 		t.Errorf("a round of two frames took %d syncs", n)
 	}
@@ -165,17 +165,6 @@ func TestRoundWaitsForACheckpointThatIsNearlyDone(t *testing.T) {
 		}
 		r.powerLoss().want(logs-1, flushed...)
 	})
-}
-
-// A checkpoint may begin between the write of a frame and the end of its round.
-func TestCheckpointWithinARound(t *testing.T) {
-	r := newJournalRig(t, 1).pace()
-	r.append(0, "a")
-	job, _ := r.log(0).beginJournalJob()
-	written := r.journal().writeJobs([]journalJob{job}, r.m.env.now())
-	r.must(r.journal().checkpoint())
-	job.finish(written == 1)
-	r.powerLoss().want(0, "first", "a")
 }
 
 func TestSyncfsOnlyWhereNobodyWaits(t *testing.T) {

@@ -9,71 +9,99 @@ import (
 	"ottla/internal/xsync"
 )
 
-// journalJob describes the unflushed end of a log, for an entry of the journal. Until finish, it holds
+// journalJob describes the unflushed end of a log, for an entry of the journal. Until release, it holds
 // Log.flushing and keeps the file open.
 type journalJob struct {
 	log     *Log
 	segment *segment
 	file    vfs.File
 	entry   logfile.JournalEntry // without its batches
-	bytes   int
-	end     int64
+	// bytes is 0 if the frames in flight have all records of the log.
+	bytes int
+	end   int64
 	// newFolder is true if a power loss may still take the folder of the log.
 	newFolder bool
 }
 
-// flush writes the logs that suit the journal to it, and notifies their owners. It returns these logs, in
-// the memory of logs, and the others, which the round must still sync. It writes none if syncs cost less.
-// j may be nil.
-func (j *journal) flush(logs []*Log) (flushed, others []*Log) {
-	if j == nil {
-		return nil, logs
+// flush writes those logs of a round to the journal that suit it, and notifies their owners. It moves
+// the other logs from r.logs to its result, and the round must still sync them. j may be nil.
+func (j *journal) flush(r *runningRound) (others []*Log) {
+	if j == nil || r.all { // a round of all logs must sync them, or their files would stay open
+		others, r.logs = r.logs, nil
+		return others
 	}
-	flushed, jobs := logs[:0], j.jobs[:0]
+	logs, jobs := r.logs, r.jobs[:0]
+	r.logs = logs[:0]
 	for _, l := range logs {
 		if l.reportIfFlushed() { // the last round may have included the append that queued it
-			flushed = append(flushed, l)
+			r.logs = append(r.logs, l)
 		} else if job, ok := l.beginJournalJob(); ok {
 			jobs = append(jobs, job)
 		} else {
 			others = append(others, l)
 		}
 	}
-	rest := jobs
-	if !j.bypasses(jobs, others) && !j.dir.flusher.usesSyncfs(others) { // a syncfs of the others would write the jobs too
-		rest = j.writeFrames(jobs)
-	}
-	for i := range len(jobs) - len(rest) {
-		flushed = append(flushed, jobs[i].log)
-	}
-	for i := range rest {
-		rest[i].finish(false)
-		others = append(others, rest[i].log)
-	}
-	clear(jobs)
-	j.jobs = jobs
-	return flushed, others
+	r.jobs = jobs
+	defer clear(r.jobs)
+	jobs, others = j.choose(jobs, others)
+	return leaveToSyncs(j.writeFrames(r, jobs, len(others) == 0), others)
 }
 
-// writeFrames makes jobs durable, and notifies their owners. It returns the jobs that the journal cannot take.
-func (j *journal) writeFrames(jobs []journalJob) []journalJob {
+// leaveToSyncs gives up jobs, and adds their logs to others.
+func leaveToSyncs(jobs []journalJob, others []*Log) []*Log {
+	for i := range jobs {
+		jobs[i].release()
+		others = append(others, jobs[i].log)
+	}
+	return others
+}
+
+// writeFrames makes jobs durable, notifies their owners, and adds their logs to r.logs. It returns the jobs
+// that the journal cannot take. If the round has nothing else to do, it passes its turn before the last write.
+func (j *journal) writeFrames(r *runningRound, jobs []journalJob, nothingElse bool) []journalJob {
 	for len(jobs) > 0 {
 		if len(jobs) >= manyLogs || j.inUse() {
 			j.makeRoom(jobs)
 		}
-		n := j.writeJobs(jobs, j.dir.env.now())
-		if n == 0 {
+		frame := j.sealJobs(jobs, j.dir.env.now())
+		if len(frame.jobs) == 0 {
 			break
 		}
-		for i := range n {
-			jobs[i].finish(true)
+		for i := range frame.jobs {
+			jobs[i].release()
+			r.logs = append(r.logs, jobs[i].log)
 		}
-		for i := range n {
-			jobs[i].log.reportFlushed()
+		jobs = jobs[len(frame.jobs):]
+		if len(jobs) == 0 && nothingElse && frame.mayOverlap {
+			j.dir.flusher.passTurn(r)
 		}
-		jobs = jobs[n:]
+		j.finish(frame)
 	}
 	return jobs
+}
+
+// sealedJobs are jobs that are durable when a write has ended.
+type sealedJobs struct {
+	jobs  []journalJob
+	write *frameWrite
+	// own is false if the jobs have no bytes, and write belongs to an earlier round.
+	own bool
+	// mayOverlap is true if the file allows a further write meanwhile.
+	mayOverlap bool
+}
+
+// finish makes sealed jobs durable, and notifies their owners.
+func (j *journal) finish(s sealedJobs) {
+	if s.own {
+		_ = j.write(s.write, s.jobs) // wait returns the error too
+	}
+	if s.write.wait() != nil { // the dir is offline, or the file system has no space to overwrite the journal
+		parallel(len(s.jobs), j.dir.flusher.width(), func(i int) { _ = s.jobs[i].log.Flush() })
+		return
+	}
+	for i := range s.jobs {
+		s.jobs[i].log.reportFlushed()
+	}
 }
 
 // reportIfFlushed tells whether the log has nothing to flush, and then notifies its owner.
@@ -88,7 +116,7 @@ func (l *Log) reportIfFlushed() bool {
 }
 
 // beginJournalJob locks a log for an entry of the journal. It returns false if the log has more to
-// flush than at most maxEntryBytes at the end of its active segment, or if its flushing is taken.
+// flush than the end of its active segment, or if its flushing is taken.
 func (l *Log) beginJournalJob() (journalJob, bool) {
 	if !l.journaled() || !l.flushing.TryLock() {
 		return journalJob{}, false
@@ -98,7 +126,7 @@ func (l *Log) beginJournalJob() (journalJob, bool) {
 	s := l.active()
 	from := max(s.synced, s.journaled)
 	bytes := s.size - from
-	if l.durableUpToActive() && bytes > 0 && bytes <= maxEntryBytes {
+	if l.durableUpToActive() && s.size > s.synced {
 		if file := s.file.TryAcquire(); file != nil {
 			entry := logfile.JournalEntry{PartitionKey: l.key(), TopicID: l.tp.TopicID, Segment: s.base, Pos: from}
 			return journalJob{l, s, file, entry, int(bytes), l.end, l.flushState.newFolder}, true
@@ -150,55 +178,69 @@ func (j *journal) hasRoom(jobs []journalJob) bool {
 		return false
 	}
 	j.extend()
-	_, size := fitting(jobs, len(j.buf))
+	_, size := fitting(jobs, j.frameBytes)
 	_, free := j.place(size)
 	return free
 }
 
-// writeJobs writes the first jobs, as many as fit into one frame. It returns their number if
-// the frame is durable, otherwise 0.
-func (j *journal) writeJobs(jobs []journalJob, now time.Time) int {
+// sealJobs puts the first jobs into a frame, as many as fit. The result has no jobs if the journal cannot
+// take them. Otherwise the caller must pass it to finish.
+func (j *journal) sealJobs(jobs []journalJob, now time.Time) sealedJobs {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if !j.marked {
 		j.missed(len(jobs))
-		return 0
+		return sealedJobs{}
 	}
-	jobs, size := fitting(jobs, len(j.buf))
-	if len(jobs) == 0 || j.noSpace || j.dir.failed() != nil {
-		return 0
-	}
+	jobs, size := fitting(jobs, j.frameBytes)
 	j.extend()
-	if _, free := j.place(size); !free {
-		return 0
+	if _, free := j.place(size); !free || j.noSpace.Load() || j.dir.failed() != nil {
+		return sealedJobs{}
 	}
-	frame, version := j.buf[:logfile.FrameHeaderLen], logfile.JournalV1
-	for i := range jobs {
-		var ok bool
-		if frame, ok = jobs[i].appendTo(frame); !ok {
-			return 0
-		}
-		if jobs[i].newFolder {
-			version = logfile.JournalV2
-		}
-	}
-	j.used = true
-	position := j.end
-	err := j.write(frame, j.start.Load(), version)
-	for i := range jobs { // also after an error: the frame may be on the disk
-		j.noteEntry(jobs[i].log, position)
-		if err == nil {
-			jobs[i].journaled()
-		}
+	own := jobBytes(jobs) > 0
+	if own && !j.sealEntries(jobs, size) {
+		return sealedJobs{}
 	}
 	j.planGrowth(now)
 	if j.stepDue() || j.mustGrow() {
 		xsync.Signal(j.wake)
 	}
-	if err != nil {
-		return 0
+	return sealedJobs{jobs: jobs, write: j.last, own: own, mayOverlap: len(j.writers) > 1}
+}
+
+// sealEntries seals a frame of at most size bytes with the entries of the jobs, and tells whether it
+// could. The caller holds mu.
+func (j *journal) sealEntries(jobs []journalJob, size int) bool {
+	writer, position := j.freeWriter(), j.end
+	frame, version := writer.newFrame(size), logfile.JournalV1
+	if durable := j.durable.Load(); durable < position {
+		frame, version = logfile.Overlap{Previous: position, Durable: durable}.AppendTo(frame), logfile.JournalV3
 	}
-	return len(jobs)
+	for i := range jobs {
+		var ok bool
+		if frame, ok = jobs[i].appendTo(frame); !ok {
+			return false
+		}
+		if jobs[i].newFolder {
+			version = max(version, logfile.JournalV2)
+		}
+	}
+	if _, err := j.seal(writer, frame, j.start.Load(), version); err != nil {
+		return false
+	}
+	j.used = true
+	for i := range jobs {
+		j.noteEntry(jobs[i].log, position)
+		jobs[i].journaled()
+	}
+	return true
+}
+
+func jobBytes(jobs []journalJob) (bytes int64) {
+	for i := range jobs {
+		bytes += int64(jobs[i].bytes)
+	}
+	return bytes
 }
 
 // missed counts a round of so many logs that could not use the file. After enough such rounds, it asks
@@ -213,7 +255,7 @@ func (j *journal) missed(logs int) {
 
 // fitting returns the first jobs that fit into a frame of at most limit bytes, and its size.
 func fitting(jobs []journalJob, limit int) (_ []journalJob, size int) {
-	size = logfile.FrameHeaderLen
+	size = logfile.FrameHeaderLen + logfile.OverlapLen
 	for i := range jobs {
 		entry := logfile.JournalEntryLen(jobs[i].entry.Topic, jobs[i].bytes)
 		if size+entry > limit {
@@ -228,6 +270,9 @@ func fitting(jobs []journalJob, limit int) (_ []journalJob, size int) {
 // damaged. It reads them from the buffer or the page cache. It checks their CRC, because the kernel may
 // drop a page that it could not write. A sync of the segment then reports the error.
 func (job *journalJob) appendTo(frame []byte) ([]byte, bool) {
+	if job.bytes == 0 {
+		return frame, true // an entry without batches would make the earlier entries obsolete
+	}
 	frame = job.entry.AppendHeader(frame, job.bytes)
 	rest := frame[len(frame) : len(frame)+job.bytes]
 	err := logfile.ReadFull(job.file, rest, job.entry.Pos)
@@ -240,7 +285,7 @@ func (job *journalJob) appendTo(frame []byte) ([]byte, bool) {
 	return frame[:len(frame)+job.bytes], err == nil
 }
 
-// journaled records that the segment's bytes are in the journal. The caller holds journal.mu, so a
+// journaled records that the segment's bytes are in a sealed frame. The caller holds journal.mu, so a
 // checkpoint that finds the log in its list also finds that the log needs a sync.
 func (job *journalJob) journaled() {
 	job.log.mu.Lock()
@@ -248,14 +293,17 @@ func (job *journalJob) journaled() {
 	job.segment.journaled = job.entry.Pos + int64(job.bytes)
 }
 
-func (job *journalJob) finish(written bool) {
-	l := job.log
-	if written {
-		l.mu.Lock()
-		l.flushedUpTo(job.end)
-		l.mu.Unlock()
-		l.dir.writeBackSoon(l, job.entry.Pos, job.entry.Pos+int64(job.bytes))
-	}
+func (job *journalJob) release() {
 	job.segment.file.Release()
-	l.flushing.Unlock()
+	job.log.flushing.Unlock()
+}
+
+// flushed records that the job's frame and all earlier ones are durable. The log cannot have been
+// truncated since release, because leaveJournal waits for the write.
+func (job *journalJob) flushed() {
+	l := job.log
+	l.mu.Lock()
+	l.flushedUpTo(job.end)
+	l.mu.Unlock()
+	l.dir.writeBackSoon(l, job.entry.Pos, job.entry.Pos+int64(job.bytes))
 }

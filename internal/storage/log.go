@@ -45,7 +45,7 @@ type Log struct {
 	// truncation holds it during its own syncs. Compaction and retention hold it briefly to change the
 	// list of segments.
 	write xsync.Mutex
-	// flushing keeps a truncation or a deletion from overlapping a call of Flush, or the writing of the
+	// flushing keeps a truncation or a deletion from overlapping a call of Flush, or the copying of the
 	// log's entry to the journal. A syncfs and dir.syncJournaled do not take it. They rely on
 	// generation instead: settle ignores a sync that began before a truncation.
 	flushing xsync.Mutex
@@ -371,8 +371,8 @@ func (l *Log) ExpireProducers() {
 
 // NotifyFlushed sets the function that gets the flushed offset after each flush that advanced it. The
 // flusher or the caller of Flush calls it, and so does the dir's background goroutine. They hold no
-// lock of this log, but may hold flushing of other logs, so f must not wait for a log's I/O. The
-// offsets ascend between truncations.
+// lock of this log, but may hold flushing of other logs, so f must not wait for a log's I/O. Calls
+// may overlap, so a call may get a lower offset than the one before it.
 func (l *Log) NotifyFlushed(f func(offset int64)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

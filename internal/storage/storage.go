@@ -31,10 +31,10 @@
 //     follower's fetcher, has written it to the page cache or put it into the buffer. In the page
 //     cache it survives a kill of the process, and in the buffer it does not. A power loss may take it
 //     from either. So a record waits in the buffer only if nobody is answered before it is flushed.
-//  2. Flushed: the record is below flushState.flushed. The goroutine of the flusher has copied it to
-//     the journal, and synced the journal. It survives a kill and a power loss, but its segment may
-//     lack it until the next start replays the journal. In a durable log, it may now count for the
-//     high watermark.
+//  2. Flushed: the record is below flushState.flushed. A goroutine of the flusher has copied it to
+//     a frame of the journal, and that frame and all earlier ones are durable. It survives a kill and a
+//     power loss, but its segment may lack it until the next start replays the journal. In a durable
+//     log, it may now count for the high watermark.
 //  3. Synced: the record is below flushState.synced. Its segment was synced, so it survives without
 //     the journal. After stage 2, dir.syncJournaled does that, in one of the goroutines that
 //     checkpoint the journal, free the buffer or move recovery points. A record skips stage 2 if

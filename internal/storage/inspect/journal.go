@@ -102,7 +102,7 @@ func (v *verifier) lackingPartitions(dir string, foreign bool) (n int, _ error) 
 
 // journal shows the entries that are not obsolete. Positions are those in the segments.
 func (d *dumper) journal() (err error) {
-	entries, unreadable := logfile.ReadJournal(d.FS, d.name)
+	entries, unreadable := logfile.SalvageJournal(d.FS, d.name)
 	for i := 0; i < len(entries) && err == nil; i++ {
 		err = d.journalEntry(entries[i])
 	}

@@ -30,6 +30,8 @@ const (
 	JournalV1 JournalVersion = 1 + iota
 	// JournalV2 may also have entries without batches, and entries of logs without a folder.
 	JournalV2
+	// JournalV3 may also have frames with an Overlap.
+	JournalV3
 )
 
 // ErrJournalVersion means that a later release wrote the journal.

@@ -29,12 +29,12 @@ type JournalIndex struct {
 // entryPlace is where an entry is in its file, which has at most vfs.MaxReadFile bytes.
 type entryPlace struct{ pos, size uint32 }
 
-// IndexJournal finds the entries that are not obsolete. It looks for a frame in every block, so a
+// IndexJournal finds the entries that a replay uses. It looks for a frame in every block, so a
 // damaged frame hides no other. Besides the errors of the file system it returns ErrJournalVersion,
 // and *CorruptError together with the index of the readable entries.
 func IndexJournal(fsys vfs.FS, name string) (*JournalIndex, error) {
 	x := &JournalIndex{fsys: fsys, name: name, places: map[PartitionKey][]entryPlace{}, first: map[PartitionKey]JournalEntry{}}
-	return x, walkJournal(fsys, name, func(e JournalEntry, at entryPlace) {
+	return x, walkJournal(fsys, name, replayable, func(e JournalEntry, at entryPlace) {
 		if len(e.Batches) == 0 {
 			delete(x.places, e.PartitionKey)
 			return
@@ -82,10 +82,20 @@ func (x *JournalIndex) Batches(key PartitionKey) (batches []JournalBatch, _ erro
 	return batches, nil
 }
 
-// ReadJournal returns all entries that are not obsolete, the oldest first. It returns the same errors
+// ReadJournal returns the entries that a replay uses, the oldest first. It returns the same errors
 // as IndexJournal.
-func ReadJournal(fsys vfs.FS, name string) (entries []JournalEntry, _ error) {
-	err := walkJournal(fsys, name, func(e JournalEntry, _ entryPlace) {
+func ReadJournal(fsys vfs.FS, name string) ([]JournalEntry, error) {
+	return readEntries(fsys, name, replayable)
+}
+
+// SalvageJournal is ReadJournal with the entries that follow an unfinished write. In a damaged journal,
+// they may have been acknowledged.
+func SalvageJournal(fsys vfs.FS, name string) ([]JournalEntry, error) {
+	return readEntries(fsys, name, withoutObsolete)
+}
+
+func readEntries(fsys vfs.FS, name string, choose frameChoice) (entries []JournalEntry, _ error) {
+	err := walkJournal(fsys, name, choose, func(e JournalEntry, _ entryPlace) {
 		e.Batches = bytes.Clone(e.Batches)
 		entries = append(entries, e)
 	})
@@ -119,13 +129,17 @@ type journalReader struct {
 
 // journalFrame is a frame with a valid CRC.
 type journalFrame struct {
+	Overlap
 	position, start int64
 	pos, size       int64 // in the file
 }
 
-// walkJournal visits the entries of the frames that are not obsolete, the oldest first. The
+// frameChoice returns some of the frames, by position.
+type frameChoice func([]journalFrame) []journalFrame
+
+// walkJournal visits the entries of the chosen frames, the oldest first. The
 // batches of an entry are valid only during its visit.
-func walkJournal(fsys vfs.FS, name string, visit func(JournalEntry, entryPlace)) error {
+func walkJournal(fsys vfs.FS, name string, choose frameChoice, visit func(JournalEntry, entryPlace)) error {
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return err
@@ -155,12 +169,12 @@ func walkJournal(fsys vfs.FS, name string, visit func(JournalEntry, entryPlace))
 	case !headerOK && blank: // it has no frame, and may be unfinished
 	case !headerOK:
 		damage = r.corrupt(0, "the CRC of its header is wrong")
-	case !blank && JournalVersion(binary.BigEndian.Uint16(head[4:])) > JournalV2:
+	case !blank && JournalVersion(binary.BigEndian.Uint16(head[4:])) > JournalV3:
 		return fmt.Errorf("%s: %w", name, ErrJournalVersion)
 	case had > r.size: // as after a copy that was interrupted
 		damage = r.corrupt(r.size, fmt.Sprintf("it was cut short from %d bytes", had))
 	}
-	for _, frame := range withoutObsolete(frames) {
+	for _, frame := range choose(frames) {
 		if err := r.read(frame.pos, frame.size); err != nil {
 			return err
 		}
@@ -217,12 +231,14 @@ func (r *journalReader) frameAt(pos int64, b []byte) (_ journalFrame, ok bool, _
 		b = r.frame
 	}
 	frame := journalFrame{position: int64(binary.BigEndian.Uint64(b[24:])), start: int64(binary.BigEndian.Uint64(b[32:])), pos: pos, size: n}
+	frame.Overlap, _ = cutOverlap(b[:n], frame.position)
 	return frame, binary.BigEndian.Uint32(b[16:]) == crc32.Checksum(b[20:n], castagnoli), nil
 }
 
 // visitEntries visits the entries of the frame that was read last. It returns false at an invalid one.
 func (r *journalReader) visitEntries(frame journalFrame, visit func(JournalEntry, entryPlace)) bool {
-	for rest := (kbin.Reader{Src: r.frame[FrameHeaderLen:]}); len(rest.Src) > 0; {
+	_, entries := cutOverlap(r.frame, frame.position)
+	for rest := (kbin.Reader{Src: entries}); len(rest.Src) > 0; {
 		left := len(rest.Src)
 		e, ok := readEntry(&rest)
 		if !ok {

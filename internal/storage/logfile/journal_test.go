@@ -44,7 +44,7 @@ func TestJournalFormat(t *testing.T) {
 	if got, err := journalOf(t, header, frame, obsolete, inRecord); err != nil || !reflect.DeepEqual(got, []JournalEntry{e}) {
 		t.Errorf("read %v, %v", got, err)
 	}
-	header[5] = byte(JournalV2 + 1)
+	header[5] = byte(JournalV3 + 1)
 	binary.BigEndian.PutUint32(header, crc32.Checksum(header[4:], castagnoli))
 	if _, err := journalOf(t, header, frame); !errors.Is(err, ErrJournalVersion) {
 		t.Errorf("a later version: %v", err)
