@@ -7,7 +7,7 @@ import "time"
 // in a row.
 //
 //  1. The budget assumes a little less than the smallest common cloud volume offers: budgetBytes a
-//     second, and two operations in the time of one write.
+//     second, and five operations in the time of two writes.
 //  2. All I/O is charged to it, and may leave it in debt. So nothing is spare on a busy disk.
 //  3. A disk may be slower than that. If several writes in a row take much longer than usual, nothing is
 //     spare for a while. The same happens when the processors are busy.
@@ -43,13 +43,13 @@ const (
 	// delayedWrites is above MaxOverlap, because one stall delays all writes in flight.
 	delayedWrites = MaxOverlap + 2
 	// A pause lasts as long as pauseWrites delayed writes, and at most maxPause.
-	pauseWrites = 100
+	pauseWrites = 32
 	maxPause    = 5 * time.Second
 	// jitter is the delay that a write may always have.
 	jitter = 500 * time.Microsecond
 )
 
-func (b *budget) operationTime() time.Duration { return max(b.usual/2, minOperationTime) }
+func (b *budget) operationTime() time.Duration { return max(b.usual*2/5, minOperationTime) }
 
 func transferTime(bytes int64) time.Duration {
 	return time.Duration(float64(bytes) / budgetBytes * float64(time.Second))

@@ -19,7 +19,7 @@ func TestSpareOperationsAreSpacedAfterABurst(t *testing.T) {
 	for i := range 3 * MaxOverlap {
 		var want time.Duration
 		if i >= MaxOverlap {
-			want = 10 * time.Millisecond
+			want = 8 * time.Millisecond
 		}
 		wait, soon := s.NextSpare()
 		if wait != want || !soon {
