@@ -89,16 +89,27 @@ func (m *machine) endWithJournal(dir string, end int64) int64 {
 	disk.SetCapacity(0)
 	for _, e := range entries {
 		segment := path.Join(path.Dir(dir), logfile.PartitionDirName(e.Topic, e.Partition), logfile.SegmentName(e.Segment, logfile.LogSuffix))
+		if path.Dir(segment) != dir {
+			continue
+		}
 		flag := os.O_RDWR
 		if e.Segment == 0 && e.Pos == 0 && disk.MkdirAll(path.Dir(segment), 0o755) == nil { // it begins a new log
 			flag |= os.O_CREATE
 		}
 		if f, err := disk.OpenFile(segment, flag, 0o644); err == nil {
 			m.reach("only-in-journal")
+			size, _ := f.Size()
+			m.check("P12", e.Pos <= size || !isLastSegment(disk, segment), "a replay would leave a gap from %d to %d in %s of %s", size, e.Pos, segment, m.name)
 			_, _ = f.WriteAt(e.Batches, e.Pos) // what cannot be written does not count
 		}
 	}
 	return max(end, endOnDisk(disk, dir))
+}
+
+// isLastSegment tells whether a replay would write to a segment. Compaction may have shortened the others.
+func isLastSegment(disk vfs.FS, segment string) bool {
+	folder, err := logfile.ListFolder(disk, path.Dir(segment))
+	return err == nil && logfile.SegmentName(slices.Max(folder.Bases), logfile.LogSuffix) == path.Base(segment)
 }
 
 // checkOvertaken checks the logs that were changed during an fsync, by their folders.

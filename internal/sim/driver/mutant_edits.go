@@ -108,6 +108,11 @@ var mutantEdits = []edit{
 	{file: "storage/buffer_file.go", find: `f.free(to)`, with: `@; if mutant.Is("buffer-frees-later-bytes") { f.free(math.MaxInt64) }`},
 	{file: "storage/sync_journaled.go", find: `j.noteSynced(logs, position)`, with: `if mutant.Is("visit-covers-later-entries") { position = j.position() }; @`},
 
+	// Frames of the journal that overlap.
+	{file: "storage/journal_frame.go", find: `w.err = cmp.Or(w.previous.wait(), err)`, with: `if mutant.Is("frame-counts-before-earlier") { w.previous = nil }; @`},
+	{file: "storage/logfile/journal_overlap.go", find: `if f.Previous > finished`, with: `@ && !mutant.Is("replay-passes-unfinished-frame")`},
+	{file: "storage/journal_round.go", find: `jobs[i].journaled()`, with: `@; if mutant.Is("sealed-frame-counts") { jobs[i].flushed() }`},
+
 	// Followers that receive while they flush.
 	{file: "replica/follower.go", find: `if p.awaitsFlush(f.Log, end)`, with: `@ && !mutant.Is("follower-tells-unflushed")`},
 	{file: "replication/follower_report.go", find: `at.Offset = f.stored`, with: `if !mutant.Is("read-position-counted") { @ }`},

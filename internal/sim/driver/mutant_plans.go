@@ -16,15 +16,17 @@ var mutantPlans = map[string]func(*plan.Plan){
 		repeatFault(p, plan.Fault{Kind: plan.Isolate, For: 4 * time.Second, Node: plan.Leader}, 10*time.Second)
 		p.Faults = slices.Insert(p.Faults, 0, plan.Fault{Kind: plan.SlowDisk, At: time.Second, For: p.Duration, Node: plan.All})
 	},
-	"sync-skips-buffer":           useBuffer("fdatasync"),
-	"syncfs-skips-buffer":         useBuffer("syncfs"),
-	"buffer-frees-later-bytes":    useBuffer("fdatasync"),
-	"visit-covers-later-entries":  useBuffer("fdatasync"),
-	"demoted-broker-stays-in-isr": func(p *plan.Plan) { p.DrawProfile(plan.Sick) },
-	"hold-never-ends":             func(p *plan.Plan) { p.DrawProfile(plan.Sick) },
-	"slow-disk-not-compared":      func(p *plan.Plan) { p.DrawProfile(plan.Overload) },
-	"wrong-config-drops-all":      (*plan.Plan).DrawMistakes,
-	"own-clock-trusted":           (*plan.Plan).DrawMistakes,
+	"sync-skips-buffer":              useBuffer("fdatasync"),
+	"syncfs-skips-buffer":            useBuffer("syncfs"),
+	"buffer-frees-later-bytes":       useBuffer("fdatasync"),
+	"visit-covers-later-entries":     useBuffer("fdatasync"),
+	"frame-counts-before-earlier":    overlapFrames,
+	"replay-passes-unfinished-frame": overlapFrames,
+	"demoted-broker-stays-in-isr":    func(p *plan.Plan) { p.DrawProfile(plan.Sick) },
+	"hold-never-ends":                func(p *plan.Plan) { p.DrawProfile(plan.Sick) },
+	"slow-disk-not-compared":         func(p *plan.Plan) { p.DrawProfile(plan.Overload) },
+	"wrong-config-drops-all":         (*plan.Plan).DrawMistakes,
+	"own-clock-trusted":              (*plan.Plan).DrawMistakes,
 	"outdated-configs-delete": func(p *plan.Plan) {
 		p.Clients, p.Pace = []string{"configurer"}, 20*time.Millisecond
 		p.Duration = 2 * time.Minute
@@ -89,6 +91,12 @@ func useBuffer(flushMethod string) func(*plan.Plan) {
 		p.Clients, p.Pace = []string{"plain-producer", "producer", "transactor"}, 20*time.Millisecond
 		repeatFault(p, plan.Fault{Kind: plan.SlowDisk, For: 5 * time.Second, Node: plan.All}, 10*time.Second)
 	}
+}
+
+// overlapFrames lets appends arrive while the journal is written.
+func overlapFrames(p *plan.Plan) {
+	p.Settings["ottla.durability"], p.SyncLatency = "fsync", 20*time.Millisecond
+	p.Clients, p.Pace = []string{"plain-producer", "producer", "transactor"}, 10*time.Millisecond
 }
 
 // backUpTransactions makes many points, for which the hold is often too short.
