@@ -96,6 +96,43 @@ func writeJournalV2(s *shell, _ *manifest) {
 	check(s.t, os.RemoveAll(filepath.Join(dir, "again-0")))
 }
 
+// overlapping is the number of records in a stored journal of version 3.
+const overlapping = 24
+
+// TestIncompleteJournalV3 replays frames that were written at the same time.
+func TestIncompleteJournalV3(t *testing.T) {
+	t.Parallel()
+	eachFolder(t, "journals-v3", writeJournalV3, func(s *shell, m manifest) {
+		wantJournalV3(s, filepath.Join(s.dir, "1"))
+		startGolden(s, m, "")
+		s.expect("consume overlapping -e -f x", strings.Repeat("x", overlapping))
+		checkReplayed(s)
+	})
+}
+
+func wantJournalV3(s *shell, dir string) {
+	journal, err := os.ReadFile(filepath.Join(dir, logfile.JournalFile))
+	check(s.t, err)
+	if version := logfile.JournalVersion(journal[5]); version != logfile.JournalV3 {
+		s.t.Fatalf("the journal has version %d; write the folder on a slower disk, so that frames overlap", version)
+	}
+}
+
+func writeJournalV3(s *shell, _ *manifest) {
+	dir := filepath.Join(s.dir, "data", "1")
+	node, ready := s.start("serve --data $DIR/data/1" + setFlags(small+plain+" log.segment.bytes=1048576 ottla.journal.bytes=393216"))
+	s.connectTo(ready(), "")
+	s.must("topic create early")
+	check(s.t, eventually(func() error { // a log dir gets its journal after some flushes
+		s.must("early | produce early")
+		_, err := os.Stat(filepath.Join(dir, logfile.JournalNeededFile))
+		return err
+	}))
+	s.must(fmt.Sprint("bench produce overlapping --raw -p 2 --records-per-batch 1 --duration 0 --records ", overlapping))
+	losePower(s, node)
+	wantJournalV3(s, dir)
+}
+
 // bufferedPages is how many pages of 4 KiB a write buffer of eight holds before the node begins to empty it.
 const bufferedPages = 6
 
