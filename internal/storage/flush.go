@@ -87,6 +87,8 @@ func (d *dir) syncTogether(logs []*Log, syncer vfs.Syncer) {
 	}
 	if err != nil {
 		err = d.fail(err)
+	} else {
+		err = d.failed() // a flush that failed meanwhile may have lost these pages
 	}
 	for i := range jobs {
 		jobs[i].log.settle(jobs[i], err)

@@ -3,9 +3,11 @@ package storage
 import (
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"ottla/internal/storage/logfile"
+	"ottla/internal/vfs"
 )
 
 // maintainAll does what the journal's goroutine would until it sleeps.
@@ -135,5 +137,17 @@ func TestEachLogGetsItsTurn(t *testing.T) {
 	r.must(d.moveDueRecoveryPoints(noPause))
 	if slices.ContainsFunc(r.m.all(), func(l *Log) bool { return d.pointOnDisk(l) < l.EndOffset() }) {
 		t.Error("an idle disk has not moved all points")
+	}
+}
+
+// The failed sync of a segment drops its pages. A syncfs at the same time must not count them as written.
+func TestSyncfsBesideAFailedSync(t *testing.T) {
+	r := newJournalRig(t, 1)
+	d := r.m.dirs[0]
+	r.append(0, "a")
+	r.fs.Add(vfs.Rule{Op: vfs.OpSyncFS, Count: 1, Hook: func(vfs.Event) { _ = d.fail(syscall.EIO) }})
+	d.syncTogether([]*Log{r.log(0)}, d.flusher.syncer)
+	if got := r.log(0).FlushedOffset(); got != 1 {
+		t.Errorf("offset %d counts as flushed", got)
 	}
 }

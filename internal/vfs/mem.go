@@ -33,6 +33,7 @@ type Mem struct {
 	capacity int64        // bytes; 0 is no limit
 	used     int64        // bytes of the blocks that files hold now
 	losses   atomic.Int64 // failed calls of a Syncer
+	failed   []string     // the names of the files whose Sync has failed
 }
 
 var _ FS = (*Mem)(nil)

@@ -4,7 +4,9 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 )
 
@@ -146,23 +148,27 @@ func (m *Mem) OpenSyncer(dir string) (Syncer, error) {
 	if err != nil {
 		return nil, pathErr("open", dir, err)
 	}
-	return &memSyncer{m, m.losses.Load()}, nil
+	return &memSyncer{m: m, dir: dir, reported: m.losses.Load(), seen: len(m.failed)}, nil
 }
 
 type memSyncer struct {
 	m        *Mem
 	reported int64 // of m.losses
+	seen     int   // of m.failed
+	dir      string
 }
 
 var _ io.Closer = (*memSyncer)(nil)
 
 // Sync makes every name and every file durable. As on Linux, the failure of another
-// Syncer is reported here too, once.
+// Syncer is reported here too, once. So is the failed Sync of a file below its folder; tests use other
+// folders as other disks.
 func (s *memSyncer) Sync() error {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
-	if losses := s.m.losses.Load(); s.reported != losses {
-		s.reported = losses
+	below := func(name string) bool { return strings.HasPrefix(name, s.dir+string(filepath.Separator)) }
+	if losses := s.m.losses.Load(); s.reported != losses || slices.ContainsFunc(s.m.failed[s.seen:], below) {
+		s.reported, s.seen = losses, len(s.m.failed)
 		return pathErr("syncfs", "/", syscall.EIO)
 	}
 	for _, c := range s.m.pending {

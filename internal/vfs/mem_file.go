@@ -335,6 +335,7 @@ func (f *memFile) dropUnsynced() {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
 	f.node.content.lose()
+	f.fs.failed = append(f.fs.failed, f.name)
 }
 
 // Size is the length of the file.
