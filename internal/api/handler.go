@@ -20,6 +20,7 @@ import (
 	"ottla/internal/acl"
 	"ottla/internal/config"
 	"ottla/internal/controller"
+	"ottla/internal/facts"
 	"ottla/internal/group"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
@@ -72,6 +73,9 @@ type Handler struct {
 	Delays func(s *health.NodeStatus, wanted func(topic string, partition int32) bool)
 	// AskControllers returns the status of the voters that clients cannot reach. It is set if Status is.
 	AskControllers func(context.Context) health.Answers
+	// LagHistory returns the history of a group that this node coordinates, with only the topics that visible accepts.
+	// It may be nil, and so may its result.
+	LagHistory func(group string, visible func(topic string) bool) *facts.LagHistory
 	// BucketCommand is nil without a bucket.
 	BucketCommand func(context.Context, health.BucketCommand) error
 	// Mirrors describes this broker's part in the mirrors. MirrorCommand carries out a command of 'ottla mirror'.

@@ -95,6 +95,10 @@ const ActiveTag = 10_086
 // a later one. The answer repeats the timestamp, since an old Apache Kafka would search for it. Other brokers refuse it.
 const CompactedUpTo = -10_087
 
+// FactsTag is a tagged field of Metadata: a facts.Query as JSON, and a facts.Report in the response. Metadata needs
+// no right, so a broker that ignores the field logs no denial.
+const FactsTag = 10_088
+
 // WriterTag is a tagged field of a Produce request from another broker: the service.Writer.
 const WriterTag = 10_090
 
