@@ -83,6 +83,7 @@ type Node struct {
 	monitoring *httpserver.Server
 	lentFiles  atomic.Int64 // descriptors of segments that HTTP connections use
 	monitored  atomic.Pointer[monitoring.Node]
+	lags       monitoring.LagHistories
 	retiring   atomic.Bool
 	stopChecks stopChecks
 	reported   reported

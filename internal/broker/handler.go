@@ -31,6 +31,7 @@ func (n *Node) initBrokerHandler() {
 	h.Groups, h.Transactions, h.Shares, h.ProducerID = n.groups, n.transactions, n.shares, n.producerIDs.Next
 	h.Status, h.Delays = n.describeHealth, n.describeDelays
 	h.AskControllers = n.askControllers
+	h.LagHistory = n.lags.Of
 	h.Mirrors, h.MirrorCommand, h.OfferCut = n.mirrors.Answer, n.mirrors.Do, n.mirrors.Offer
 	if n.backup != nil {
 		h.BucketCommand = n.backup.Do

@@ -212,9 +212,27 @@ const (
 
 // groupMetrics returns the groups that the node coordinates, and the number omitted.
 func (n *Node) groupMetrics() ([]monitoring.Group, int) {
-	ctx, cancel := context.WithTimeout(context.Background(), groupMetricsTimeout)
+	groups, omitted := n.groupLags(context.Background(), maxGroupMetrics)
+	monitoring.Logs{Host: &n.host}.AddPolicies(groups)
+	return groups, omitted
+}
+
+// sampleLags keeps the history of the groups until ctx is done.
+func (n *Node) sampleLags(ctx context.Context) {
+	// An offset takes up to 400 bytes of history, so all of them take at most 1.2 % of the memory.
+	const memoryPerOffset = 32 << 10
+	limit := maxGroupMetrics
+	if memory := n.static.Ottla.MemoryMax; memory > 0 {
+		limit = min(limit, int(memory/memoryPerOffset))
+	}
+	n.lags.Run(ctx, n.env.Now, func() ([]monitoring.Group, int) { return n.groupLags(ctx, limit) })
+}
+
+// groupLags lists groups with at most limit offsets, and counts the other groups.
+func (n *Node) groupLags(ctx context.Context, limit int) ([]monitoring.Group, int) {
+	ctx, cancel := context.WithTimeout(ctx, groupMetricsTimeout)
 	defer cancel()
-	figures, omitted := n.groups.Metrics(ctx, maxGroupMetrics)
+	figures, omitted := n.groups.Metrics(ctx, limit)
 	groups := make([]monitoring.Group, len(figures))
 	for i, f := range figures {
 		groups[i] = monitoring.Group{ID: f.Group, Members: f.Members, Omitted: f.Omitted}

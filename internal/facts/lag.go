@@ -1,15 +1,114 @@
 package facts
 
-import "time"
+import (
+	"cmp"
+	"slices"
+	"time"
+)
 
-// LagHistory is the last hour of a group's lag, as its coordinator has sampled it.
+const (
+	// LagInterval is the usual time between two samples of a LagHistory.
+	LagInterval = 10 * time.Second
+	// lagHistoryLength is how far a LagSeries reaches back.
+	lagHistoryLength = time.Hour
+	// Unknown stands for an offset or a lag that is not known.
+	Unknown = -1
+)
+
+// LagHistory is what a coordinator remembers of a group's progress.
 type LagHistory struct {
-	// Samples begins with the oldest.
-	Samples []LagSample `json:"samples"`
+	Lag LagSeries `json:"lag"`
+	// Active is the total time for which the group has had members.
+	Active time.Duration `json:"active_ns"`
+	// Partitions are those with a committed offset, sorted by topic and number.
+	Partitions []Progress `json:"partitions"`
+
+	hadMembers bool
 }
 
-// LagSample is the lag of a group at one time, over all its partitions.
-type LagSample struct {
-	Time time.Time `json:"time"`
-	Lag  int64     `json:"lag"`
+// GroupOffsets say where a group stands in a partition. Committed and End may be Unknown.
+type GroupOffsets struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Committed int64  `json:"committed"`
+	Start     int64  `json:"start"`
+	End       int64  `json:"end"`
+}
+
+// Next is the offset at which the group resumes.
+func (o GroupOffsets) Next() int64 { return max(o.Committed, o.Start) }
+
+// Lag does not count deleted records. It is 0 if an offset is unknown.
+func (o GroupOffsets) Lag() int64 {
+	if o.Committed == Unknown {
+		return 0
+	}
+	return max(0, o.End-o.Next())
+}
+
+// Progress says how a group's committed offset has moved in one partition.
+type Progress struct {
+	GroupOffsets
+	// Waited is how long the offset has stood before unread records. Only the time in which the
+	// group had members counts, so a batch job does not begin its run with a day of waiting.
+	Waited time.Duration `json:"waited_ns"`
+	// UsualWait is about the longest recent wait that a commit has ended.
+	UsualWait time.Duration `json:"usual_wait_ns"`
+	// Moves counts the samples in which the offset had moved. MovedAt is the last one, in seconds since 1970.
+	Moves   int   `json:"moves"`
+	MovedAt int64 `json:"moved_at"`
+	// KeptUp means that the last move reached the end that the sample before had seen.
+	KeptUp bool `json:"kept_up"`
+}
+
+// Add takes a sample, in which the offsets are sorted by topic and partition. elapsed is the time since
+// the last sample. Add reports whether the lag or a committed offset has changed.
+func (h *LagHistory) Add(now time.Time, elapsed time.Duration, hasMembers bool, sample []GroupOffsets) (changed bool) {
+	if !hasMembers || !h.hadMembers {
+		elapsed = 0
+	}
+	h.hadMembers = hasMembers
+	h.Active += elapsed
+
+	point := LagPoint{Unix: now.Unix()}
+	partitions := make([]Progress, len(sample))
+	for i, o := range sample {
+		partitions[i] = Progress{GroupOffsets: o}
+		if before, ok := h.Find(o); ok {
+			partitions[i] = before.followedBy(o, now, elapsed)
+			point.Read += max(0, o.Committed-before.Committed)
+		}
+		point.Lag += o.Lag()
+	}
+	if len(sample) == 0 || slices.ContainsFunc(sample, func(o GroupOffsets) bool { return o.End == Unknown }) {
+		point.Lag = Unknown
+	}
+	h.Partitions = partitions
+	return h.Lag.Add(point)
+}
+
+// Find returns the progress in the partition of o.
+func (h *LagHistory) Find(o GroupOffsets) (Progress, bool) {
+	i, found := slices.BinarySearchFunc(h.Partitions, o, func(p Progress, o GroupOffsets) int {
+		return cmp.Or(cmp.Compare(p.Topic, o.Topic), cmp.Compare(p.Partition, o.Partition))
+	})
+	if !found {
+		return Progress{}, false
+	}
+	return h.Partitions[i], true
+}
+
+func (p Progress) followedBy(o GroupOffsets, now time.Time, elapsed time.Duration) Progress {
+	if p.Lag() > 0 {
+		p.Waited += elapsed
+	}
+	if o.Committed != p.Committed {
+		p.UsualWait = max(p.Waited, p.UsualWait-p.UsualWait/20)
+		p.Waited = 0
+		p.Moves++
+		p.MovedAt = now.Unix()
+		p.KeptUp = p.End != Unknown && o.Committed >= p.End-1 // the last offset may be a transaction's marker
+	}
+	p.GroupOffsets = o
+	return p
 }

@@ -10,6 +10,7 @@ import (
 	"ottla/internal/budgets"
 	"ottla/internal/controller"
 	"ottla/internal/delay"
+	"ottla/internal/facts"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
@@ -109,6 +110,9 @@ type GroupLag struct {
 	Epoch int32
 	// Compacted means that compaction may remove records.
 	Compacted bool
+	// Retention is nil if it deletes no unread records. Bytes is the size of the log, if retention limits that.
+	Retention *facts.Retention
+	Bytes     int64
 	// BeyondEnd means that Committed is beyond the log. End is then -1, because the group has no lag.
 	BeyondEnd bool
 

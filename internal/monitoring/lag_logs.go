@@ -3,6 +3,8 @@ package monitoring
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -41,7 +43,25 @@ func (h Logs) replicaInSync(topic string, partition int32) *replica.Partition {
 // remoteLags are the lags in the partitions of one leader, by topic and partition.
 type remoteLags map[string]map[int32][]*GroupLag
 
-func (r remoteLags) add(l *GroupLag) {
+// leaderLags are the remote lags by their leader.
+type leaderLags map[int32]remoteLags
+
+// ask calls request for all leaders at once, and gives them leaderTimeout.
+func (all leaderLags) ask(request func(ctx context.Context, leader int32, lags remoteLags)) {
+	ctx, cancel := context.WithTimeout(context.Background(), leaderTimeout)
+	defer cancel()
+	var asking sync.WaitGroup
+	for _, leader := range slices.Sorted(maps.Keys(all)) {
+		asking.Go(func() { request(ctx, leader, all[leader]) })
+	}
+	asking.Wait()
+}
+
+func (all leaderLags) add(leader int32, l *GroupLag) {
+	if all[leader] == nil {
+		all[leader] = remoteLags{}
+	}
+	r := all[leader]
 	if r[l.Topic] == nil {
 		r[l.Topic] = map[int32][]*GroupLag{}
 	}
@@ -50,37 +70,28 @@ func (r remoteLags) add(l *GroupLag) {
 
 // Describe completes the lags of groups. The end of a log is its high watermark.
 func (h Logs) Describe(groups []Group) {
-	img, leaders := h.Image(), map[int32]remoteLags{}
+	img, leaders := h.Image(), leaderLags{}
 	for _, g := range groups {
 		for i := range g.Partitions {
 			l := &g.Partitions[i]
 			if p := h.replicaInSync(l.Topic, l.Partition); p != nil {
 				l.TopicID, l.Epoch = p.TopicPartition().TopicID, p.LeaderEpoch()
 				log := p.Log()
-				l.Start, l.End, l.Compacted = log.StartOffset(), p.HighWatermark(), log.Config().Compact
+				l.Start, l.End = log.StartOffset(), p.HighWatermark()
 				l.checkEnd(log.EndOffset()) // a follower's high watermark may be behind a consumer
 			} else if topic, p := h.ledElsewhere(img, l.Topic, l.Partition); p != nil {
-				if l.TopicID, l.Epoch = topic, p.LeaderEpoch; leaders[p.Leader] == nil {
-					leaders[p.Leader] = remoteLags{}
-				}
-				leaders[p.Leader].add(l)
+				l.TopicID, l.Epoch = topic, p.LeaderEpoch
+				leaders.add(p.Leader, l)
 			}
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), leaderTimeout)
-	defer cancel()
-	var asking sync.WaitGroup
-	for leader, lags := range leaders {
-		asking.Go(func() {
-			h.listOffsets(ctx, leader, lags, replica.Earliest, func(l *GroupLag, offset int64) { l.Start = offset })
-			h.listOffsets(ctx, leader, lags, replica.Latest, func(l *GroupLag, offset int64) {
-				l.End = offset
-				l.checkEnd(offset)
-			})
+	leaders.ask(func(ctx context.Context, leader int32, lags remoteLags) {
+		h.listOffsets(ctx, leader, lags, replica.Earliest, func(l *GroupLag, offset int64) { l.Start = offset })
+		h.listOffsets(ctx, leader, lags, replica.Latest, func(l *GroupLag, offset int64) {
+			l.End = offset
+			l.checkEnd(offset)
 		})
-		h.markCompacted(img, lags)
-	}
-	asking.Wait()
+	})
 }
 
 // checkEnd takes an end of the log that was read after the committed offset, or -1.
@@ -98,17 +109,6 @@ func (h Logs) ledElsewhere(img *metadata.Image, topic string, partition int32) (
 		}
 	}
 	return metadata.UUID{}, nil
-}
-
-func (h Logs) markCompacted(img *metadata.Image, lags remoteLags) {
-	for topic, partitions := range lags {
-		c, err := h.Config().TopicInForce(img.Configs(metadata.ResourceTopic, topic))
-		for _, ofGroups := range partitions {
-			for _, l := range ofGroups {
-				l.Compacted = err != nil || c.Compact
-			}
-		}
-	}
 }
 
 // listOffsets asks a leader for one offset of each partition, and calls set with the answers.
@@ -131,8 +131,8 @@ func (h Logs) listOffsets(ctx context.Context, leader int32, lags remoteLags, ti
 func (r remoteLags) requests(timestamp int64) (all []*kmsg.ListOffsetsRequest) {
 	var req *kmsg.ListOffsetsRequest
 	count := 0
-	for topic, partitions := range r {
-		for partition := range partitions {
+	for _, topic := range slices.Sorted(maps.Keys(r)) {
+		for _, partition := range slices.Sorted(maps.Keys(r[topic])) {
 			if count%offsetsPerRequest == 0 {
 				req = kmsg.NewPtrListOffsetsRequest()
 				all = append(all, req)

@@ -2,7 +2,8 @@
 // Prometheus and uses the names of Kafka's JMX exporter and kafka_exporter, which
 // dashboards expect. pprof shows where time and memory are spent.
 //
-// Nothing here is on the request path. Metrics are gathered on demand.
+// Nothing here is on the request path. Metrics are gathered on demand. Only the lag of
+// groups is sampled all the time, for its history (lag_history.go).
 //
 // Start reading at scrape.go, then collector.go. lag.go (time lags) and contention.go
 // (contention profiles) are self-contained.
