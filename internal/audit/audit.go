@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ottla/internal/acl"
+	"ottla/internal/logging"
 )
 
 // Options are what a Log needs.
@@ -84,9 +85,11 @@ func (a *Log) Record(d acl.Decision) {
 		a.denied.Add(1)
 	}
 	d.Name = d.Name[:min(len(d.Name), maxName)]
-	if ctx := context.Background(); a.o.Log.Enabled(ctx, level) {
+	if a.o.Log.Enabled(context.Background(), level) {
+		resource := d.Type.String() + ":" + d.Name
+		ctx := logging.CausedBy(d.Principal+" "+d.Host.String(), d.Operation.String()+" "+resource)
 		a.o.Log.Log(ctx, level, text, "logger", "kafka.authorizer.logger", "principal", d.Principal, "host", d.Host.String(),
-			"request", d.Request, "operation", d.Operation.String(), "resource", d.Type.String()+":"+d.Name, "rule", ruleOf(d.Verdict))
+			"request", d.Request, "operation", d.Operation.String(), "resource", resource, "rule", ruleOf(d.Verdict))
 	}
 	change := d.Allowed && auditedChanges&(1<<d.Operation) != 0
 	if a.events == nil || d.Principal == acl.Internal || !change && a.repeats(d) {

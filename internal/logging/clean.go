@@ -3,18 +3,25 @@ package logging
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 )
 
 // clean truncates text to maxText bytes, plus a truncation note. It escapes
 // unprintable characters as in a Go string: \n, \x1b, \u202e.
-func clean(text string) string {
+func clean(text string) string { return escape(text, maxText) }
+
+// Clean returns a copy of a client's text that is safe to keep and to show. It is escaped like a value in the log, and
+// truncated to limit bytes, plus a truncation note.
+func Clean(text string, limit int) string { return strings.Clone(escape(text, limit)) }
+
+func escape(text string, limit int) string {
 	end := printable(text)
-	if end == len(text) && end <= maxText {
+	if end == len(text) && end <= limit {
 		return text
 	}
-	end = min(end, maxText)
-	b := append(make([]byte, 0, maxText), text[:end]...)
+	end = min(end, limit)
+	b := append(make([]byte, 0, limit), text[:end]...)
 	for i := end; i < len(text); {
 		r, size := utf8.DecodeRuneInString(text[i:])
 		before := len(b)
@@ -27,7 +34,7 @@ func clean(text string) string {
 			quoted := strconv.QuoteRune(r)
 			b = append(b, quoted[1:len(quoted)-1]...)
 		}
-		if len(b) > maxText {
+		if len(b) > limit {
 			return noted(b[:before], len(text)-i)
 		}
 		i += size

@@ -38,7 +38,8 @@ const maxReasons = 1024
 //     so a value cannot start a new line.
 //  2. Lines are rate-limited per reason: a burst of 100 (1,000 at level ERROR), then
 //     one per second. A reason is a call site, a level and the kind of the line's
-//     Reason, if any. Clients control none of these.
+//     Reason, if any. Clients control none of these. With CausedBy, each client has
+//     that limit, and the reason ten times as much.
 //  3. The first line after suppressed lines has their count as "suppressed". Report
 //     logs the counts that no later line has reported.
 type Handler struct {
@@ -83,7 +84,10 @@ func (h *Handler) WithGroup(name string) slog.Handler {
 
 // Handle forwards the line unless its reason is over the rate limit.
 func (h *Handler) Handle(ctx context.Context, r slog.Record) error {
-	admitted, suppressed := h.lines.admit(reasonOf(r), r.Message)
+	is := reasonOf(r)
+	by, shared := ctx.Value(causeKey{}).(cause)
+	is.shared = shared
+	admitted, suppressed := h.lines.admit(is, by, r.Message)
 	if !admitted {
 		return nil
 	}
@@ -119,9 +123,10 @@ func (h *Handler) Suppressed() int64 { return h.lines.suppressed.Load() }
 
 // reason is the key for rate limiting.
 type reason struct {
-	level slog.Level
-	place uintptr // program counter of the call
-	kind  string
+	level  slog.Level
+	place  uintptr // program counter of the call
+	kind   string
+	shared bool // its lines name the client that has caused them
 }
 
 func reasonOf(r slog.Record) reason {
@@ -155,14 +160,15 @@ type bucket struct {
 	refill  time.Duration // when tokens last grew
 	missed  int64
 	message string // of the last suppressed line
+	shares  shares
 }
 
 // admit reports whether a line may be written, and how many were suppressed before it.
-func (l *lines) admit(is reason, message string) (admitted bool, suppressed int64) {
+func (l *lines) admit(is reason, by cause, message string) (admitted bool, suppressed int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b := l.bucket(is)
-	if b.tokens == 0 {
+	if b.tokens == 0 || is.shared && !b.shares.take(by, l.elapsed()) {
 		b.missed++
 		b.message = message
 		l.suppressed.Add(1)
@@ -175,7 +181,10 @@ func (l *lines) admit(is reason, message string) (admitted bool, suppressed int6
 
 // bucket returns the bucket of a reason, refilled up to now.
 func (l *lines) bucket(is reason) *bucket {
-	now, limit := l.elapsed(), burst
+	now, limit, every := l.elapsed(), burst, pause
+	if is.shared {
+		limit, every = sharedBy*burst, pause/sharedBy
+	}
 	if is.level >= slog.LevelError {
 		limit = burstError
 	}
@@ -188,8 +197,8 @@ func (l *lines) bucket(is reason) *bucket {
 		b = &bucket{tokens: limit, refill: now}
 		l.reasons[is] = b
 	}
-	more := (now - b.refill).Truncate(pause)
-	b.tokens = int(min(int64(limit), int64(b.tokens)+int64(more/pause)))
+	more := (now - b.refill).Truncate(every)
+	b.tokens = int(min(int64(limit), int64(b.tokens)+int64(more/every)))
 	b.refill += more
 	return b
 }
