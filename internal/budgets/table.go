@@ -41,6 +41,7 @@ const (
 	BucketCache
 	BucketIndexes
 	WriteBuffer
+	Activity
 	// Memory is last, because it sums up the others.
 	Memory
 
@@ -259,6 +260,11 @@ var table = [Count]Row{
 		Name: "write_buffer", Unit: Bytes, Key: "ottla.write.buffer.bytes", share: new(config.MemoryWriteBuffer), kind: cache,
 		What:    "records that are in the journal, and not yet in their segments",
 		AtLimit: "further records go straight to their segments",
+	},
+	Activity: {
+		Name: "activity", Unit: Bytes, Key: memoryMax, share: new(config.MemoryActivity), kind: cache,
+		What:    "the list of clients, and the latest events of groups, topics and transactional ids",
+		AtLimit: "the user and address with the most entries lose their oldest",
 	},
 	Memory: {
 		Name: "memory", Unit: Bytes, Key: memoryMax,

@@ -29,6 +29,7 @@ const (
 	MemoryBucketIndexes
 	MemoryHTTP
 	MemoryWriteBuffer
+	MemoryActivity
 
 	// MemoryShares is their number.
 	MemoryShares
@@ -70,6 +71,8 @@ var memoryShares = [MemoryShares]struct {
 	MemoryBucketIndexes: {1, 4, 64, 16},
 	MemoryHTTP:          {8, 32, 512, 128},
 	MemoryWriteBuffer:   {16, 0, 128, 128},
+	// 32 MiB hold about 6,000 clients of one topic each, and 20,000 events.
+	MemoryActivity: {2, 4, 32, 32},
 }
 
 // Of returns the bytes of the share, for a value of ottla.memory.max.

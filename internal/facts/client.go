@@ -41,10 +41,12 @@ type TopicClient struct {
 	FirstSeen time.Time `json:"first_seen"`
 	LastSeen  time.Time `json:"last_seen"`
 	ByteRate  float64   `json:"byte_rate"`
-	// Version is that of its last Produce or Fetch request.
+	// Bytes counts the record batches since FirstSeen.
+	Bytes int64 `json:"bytes"`
+	// Version is that of its last Produce or Fetch request, or -1 for a member of a share group.
 	Version int16 `json:"version"`
-	// ProducerIDs counts the first batches of a writer's producer ids since FirstSeen, in the partition that has
-	// got the most. It stays 0 without idempotence, and grows if the client keeps creating producers.
+	// ProducerIDs counts the writer's producer ids that have begun with this topic since FirstSeen, on the node that has
+	// seen the most. It stays 0 without idempotence, and grows if the client keeps creating producers.
 	ProducerIDs int64 `json:"producer_ids,omitempty"`
 	// ReadCommitted is true for a reader with isolation.level=read_committed.
 	ReadCommitted bool `json:"read_committed,omitempty"`

@@ -19,16 +19,21 @@ type Event struct {
 	// Request and Error are Kafka's names of a refused request and its error code, such as Produce and MESSAGE_TOO_LARGE.
 	Request string `json:"request,omitempty"`
 	Error   string `json:"error,omitempty"`
+	// Remedy says what to do about a refusal, if the error has a usual cause.
+	Remedy string `json:"remedy,omitempty"`
 
 	// Member is a member id.
 	Member string `json:"member,omitempty"`
+	// Port is the client's port of the connection on which the member has joined. A client that joins twice from the
+	// same port has not restarted in between.
+	Port uint16 `json:"port,omitempty"`
 	// Rebalance is true if the event has started a rebalance.
 	Rebalance bool `json:"rebalance,omitempty"`
 	// PollIntervalMs is the member's rebalance timeout, which consumers set to max.poll.interval.ms.
 	PollIntervalMs int64 `json:"poll_interval_ms,omitempty"`
 	// Offsets is set for the kinds that say so.
 	Offsets Offsets `json:"offsets,omitzero"`
-	// Newest is the largest timestamp of the records that retention has deleted.
+	// Newest is the timestamp of one of the last batches that retention has deleted, if the node knows one.
 	Newest time.Time `json:"newest,omitzero"`
 	// Right is what a denied user lacks.
 	Right Right `json:"right,omitzero"`
@@ -44,7 +49,7 @@ type Offsets struct {
 	Partitions int `json:"partitions,omitempty"`
 }
 
-// Right is an operation on a resource, with the names of package acl.
+// Right is an operation on a resource, with the names of package acl. Resource is empty if the user may not know the name.
 type Right struct {
 	Operation    string `json:"operation"`
 	ResourceType string `json:"resource_type"`

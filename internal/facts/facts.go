@@ -18,6 +18,8 @@ type Query struct {
 	Clients bool `json:"clients,omitempty"`
 	// Denials asks for the sender's own denials. A sender with Describe on the cluster gets those of all users.
 	Denials bool `json:"denials,omitempty"`
+	// TotalLag asks for the lag of all groups together. It needs Describe on the cluster.
+	TotalLag bool `json:"total_lag,omitempty"`
 }
 
 // Report is the answer of one node, or the merged answers of several.
@@ -34,6 +36,8 @@ type Report struct {
 	// Clients begins with the highest load.
 	Clients []ClientLoad `json:"clients,omitempty"`
 	Denials []Event      `json:"denials,omitempty"`
+	// TotalLags has a series for each node, over the groups that it coordinates.
+	TotalLags []LagSeries `json:"total_lags,omitempty"`
 
 	// Truncated is true if a list of clients was too long, and lacks those with the lowest load.
 	Truncated bool `json:"truncated,omitempty"`
@@ -62,4 +66,14 @@ type Group struct {
 	// LastCommit is the time of the group's newest committed offset.
 	LastCommit time.Time   `json:"last_commit,omitzero"`
 	Lag        *LagHistory `json:"lag,omitempty"`
+}
+
+// Millis returns the time of a timestamp in ms. Clients choose timestamps, and JSON has no form for a year after 9999.
+// So the result is zero for such a time, and for a timestamp that is not positive.
+func Millis(ms int64) time.Time {
+	const year10000 = 253_402_300_800_000
+	if ms <= 0 || ms >= year10000 {
+		return time.Time{}
+	}
+	return time.UnixMilli(ms).UTC()
 }

@@ -13,6 +13,7 @@ func (r *Report) Merge(other *Report) {
 	r.Topics = mergeMaps(r.Topics, other.Topics, mergeTopics)
 	r.Groups = mergeMaps(r.Groups, other.Groups, mergeGroups)
 	r.Transactions = mergeMaps(r.Transactions, other.Transactions, mergeEvents)
+	r.TotalLags = append(r.TotalLags, other.TotalLags...)
 	r.Denials = mergeEvents(r.Denials, other.Denials)
 	r.Clients = mergeLists(r.Clients, other.Clients, func(c ClientLoad) Client { return c.Client }, (*ClientLoad).add)
 	slices.SortFunc(r.Clients, ByLoad)
@@ -98,6 +99,7 @@ func (c *TopicClient) add(other TopicClient) {
 		c.LastSeen, c.Version, c.ReadCommitted, c.Timestamp = other.LastSeen, other.Version, other.ReadCommitted, other.Timestamp
 	}
 	c.FirstSeen = earlier(c.FirstSeen, other.FirstSeen)
+	c.Bytes += other.Bytes
 	c.ByteRate += other.ByteRate
 	c.ProducerIDs = max(c.ProducerIDs, other.ProducerIDs)
 	c.Refusal = mergeRefusals(c.Refusal, other.Refusal)

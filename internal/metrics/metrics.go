@@ -64,6 +64,27 @@ type API struct {
 	Total Histogram
 	// Refused counts the requests that closed their connection.
 	Refused Counter
+	// errors counts the error codes in responses. The first entry is for the code -1.
+	errors [maxErrorCode + 2]Counter
+}
+
+// maxErrorCode leaves room above Kafka's error codes.
+const maxErrorCode = 160
+
+// CountError counts an error code in a response.
+func (a *API) CountError(code int16) {
+	if code >= -1 && code <= maxErrorCode {
+		a.errors[code+1].Add(1)
+	}
+}
+
+// EachError calls f for the error codes that have occurred, in ascending order.
+func (a *API) EachError(f func(code int16, count int64)) {
+	for i := range a.errors {
+		if n := a.errors[i].Load(); n > 0 {
+			f(int16(i-1), n)
+		}
+	}
 }
 
 // Topic counts the data written to and read from a topic (Kafka's

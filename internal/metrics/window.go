@@ -55,8 +55,12 @@ func (w *Window) Sum(now time.Duration) float64 { return w.total(now).sum }
 // Rate returns the sum per second. A window that is not old enough yet counts
 // as full, like Kafka's.
 func (w *Window) Rate(now time.Duration) float64 {
-	took := now%windowSample + (windowSamples-1)*windowSample
-	return w.total(now).sum / took.Seconds()
+	return w.total(now).sum / WindowSpan(now).Seconds()
+}
+
+// WindowSpan returns the time that the results of a Window cover.
+func WindowSpan(now time.Duration) time.Duration {
+	return now%windowSample + (windowSamples-1)*windowSample
 }
 
 // Avg returns the mean of the values, NaN if there are none.
