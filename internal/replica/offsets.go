@@ -176,7 +176,7 @@ func (p *Partition) incrementStart(offset int64) error {
 	p.awaitPromotion()
 	p.beginWrite()
 	p.mu.Unlock()
-	err := p.Log().IncrementStartOffset(offset)
+	err := p.moveStart(offset)
 	p.mu.Lock()
 	p.endWrite()
 	p.mu.Unlock()

@@ -45,6 +45,8 @@ type Partition struct {
 	topic *metrics.Topic
 	// all has the counters of all topics together.
 	all *metrics.Topic
+	// samples is nil until a client has written.
+	samples atomic.Pointer[writeSamples]
 
 	// hw is the high watermark. It is written under mu and read without it.
 	hw atomic.Int64
@@ -89,6 +91,7 @@ type Partition struct {
 	handedOver bool
 	// handedOverAt is the log end at that time.
 	handedOverAt int64
+	knownStart   knownStart
 	// appending counts the changes of the log that are in flight.
 	appending int
 	// idle is closed when appending falls to 0. It is nil unless somebody waits for that.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/activity"
 	"ottla/internal/config"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
@@ -47,6 +48,8 @@ type Host struct {
 	Expiry func() (nowMs int64, configsKnown bool)
 	Codecs *record.Codecs
 	Log    *slog.Logger
+	// Activity gets the events that applications should know of. It may be nil.
+	Activity *activity.Store
 	// Request sends a request of Kafka's protocol to another broker.
 	Request func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
 	// CreateInternalTopic creates a topic of config.InternalTopics unless it exists, or logs why not.

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 
+	"ottla/internal/activity"
+	"ottla/internal/facts"
 	"ottla/internal/tier/extent"
 )
 
@@ -13,9 +15,13 @@ import (
 func (l *leader) expire() error {
 	h := *l.claimed
 	r := l.retention(&h)
+	before, kind := r.start, facts.RetentionByTime
 	for len(h.Refs) > 0 {
 		first := h.Refs[0]
 		if r.expires(&first) {
+			if first.End > r.start && first.Time >= r.oldest {
+				kind = facts.RetentionBySize
+			}
 			r.start, r.excess = max(r.start, first.End), r.excess-first.Bytes
 			h.Refs, h.Dropped, h.CleanBytes = h.Refs[1:], h.Dropped+first.Extents, max(0, h.CleanBytes-first.Bytes)
 			continue
@@ -37,6 +43,10 @@ func (l *leader) expire() error {
 		if err := l.partition.RaiseStart(r.start); err != nil {
 			return err
 		}
+	}
+	if r.start > before {
+		e := l.partition.RetentionEvent(kind, before, r.start)
+		l.options.Activity.Record(activity.Topic(e.Offsets.Topic), e)
 	}
 	if r.start == h.Start && h.Dropped == l.claimed.Dropped { // a repair can leave a Ref below the start
 		return nil
