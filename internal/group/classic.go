@@ -54,6 +54,8 @@ type classicGroup struct {
 	leader string
 	// downgraded is set from a downgrade until the next generation (migrate.go).
 	downgraded bool
+	// explained is set once an event has named the cause of the rebalance that ends this generation.
+	explained bool
 	classicMembers
 
 	// pending holds the member ids that were issued but not used yet.

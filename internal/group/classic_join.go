@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/activity"
 	"ottla/internal/coordinator"
 	"ottla/internal/protocol"
 )
@@ -27,6 +28,7 @@ type joinStep struct {
 	req       *kmsg.JoinGroupRequest
 	protocols []classicProtocol
 	out       coordinator.Output
+	activity  *activity.Store
 }
 
 // JoinGroup handles JoinGroup, versions 0–9. A member joins, rejoins, or asks for a
@@ -38,10 +40,11 @@ type joinStep struct {
 // GROUP_MAX_SIZE_REACHED.
 func (m *Machine) JoinGroup(at coordinator.Moment, to coordinator.Ticket, c Client, req *kmsg.JoinGroupRequest) coordinator.Output {
 	m.heardFrom(req.Group)
-	j := joinStep{at: at, waiter: waiter{to, req.Version}, client: c, req: req, protocols: classicProtocols(req.Protocols)}
+	j := joinStep{at: at, waiter: waiter{to, req.Version}, client: c, req: req, protocols: classicProtocols(req.Protocols), activity: m.activity}
 	limits := m.config().Groups
 	if s := millis(req.SessionTimeoutMillis); s < limits.MinSessionTimeout || s > limits.MaxSessionTimeout {
-		return j.refuse(protocol.InvalidSessionTimeout, req.MemberID)
+		err := refuse(protocol.InvalidSessionTimeout, "the session timeout %v is not between %v and %v", s, limits.MinSessionTimeout, limits.MaxSessionTimeout)
+		return j.refuse(err, req.MemberID)
 	}
 	if req.Version == 0 {
 		req.RebalanceTimeoutMillis = req.SessionTimeoutMillis
@@ -71,7 +74,7 @@ func (m *Machine) JoinGroup(at coordinator.Moment, to coordinator.Ticket, c Clie
 // outgrow the group's record, or if there is no memory for it.
 func (j *joinStep) admit(m *Machine) error {
 	if len(j.req.MemberID) > maxID+len("-")+36 || j.req.InstanceID != nil && len(*j.req.InstanceID) > maxID {
-		return protocol.InvalidRequest
+		return refuse(protocol.InvalidRequest, "a member id or an instance id can have at most %d bytes", maxID)
 	}
 	n, have := keptMember+protocolsSize(j.protocols), 0
 	if g := m.classicGroup(j.req.Group); g != nil {
@@ -81,7 +84,7 @@ func (j *joinStep) admit(m *Machine) error {
 		}
 	}
 	if n > 0 && have+n > maxGroupBytes {
-		return protocol.GroupMaxSizeReached
+		return refuse(protocol.GroupMaxSizeReached, "the subscriptions of all members can have at most %d bytes", maxGroupBytes)
 	}
 	return m.admit(j.req.Group, n)
 }
@@ -103,16 +106,16 @@ func (j *joinStep) decide(g *classicGroup) {
 	memberID := j.req.MemberID
 	switch {
 	case !g.accepts(memberID):
-		g.remove(&j.out, memberID)
+		g.remove(&j.out, memberID, beyondMaxSize)
 		g.forgetPending(memberID)
 		g.maybeCompleteJoin(j.at, &j.out)
-		j.refuse(protocol.GroupMaxSizeReached, "")
+		j.refuse(refuse(protocol.GroupMaxSizeReached, "group.max.size is %d", g.m.config().Groups.MaxSize), "")
 	case !g.supports(j.req.ProtocolType, j.protocols):
-		j.refuse(protocol.InconsistentGroupProtocol, memberID)
+		j.refuse(j.inconsistent(g), memberID)
 	case memberID == "":
 		j.somebody(g)
 	case g.isPending(memberID) && j.req.InstanceID != nil:
-		j.refuse(protocol.UnknownServerError, "") // as in Kafka: only dynamic members get pending ids
+		j.refuse(refuse(protocol.UnknownServerError, "a static member has sent the member id of a dynamic one"), "") // the code is Kafka's
 	case g.isPending(memberID):
 		j.add(g, memberID)
 	default:
@@ -138,7 +141,7 @@ func (j *joinStep) somebody(g *classicGroup) {
 	case j.waiter.version < 4:
 		j.add(g, g.m.newMemberID(j.client.ID))
 	case len(g.pending) >= maxPending:
-		j.refuse(protocol.GroupMaxSizeReached, "")
+		j.refuse(refuse(protocol.GroupMaxSizeReached, "%d clients have got a member id, and have not joined with it", maxPending), "")
 	default:
 		memberID := g.m.newMemberID(j.client.ID)
 		g.pending[memberID] = struct{}{}
@@ -181,6 +184,7 @@ func (j *joinStep) add(g *classicGroup, memberID string) {
 		g.protoType, g.leader = j.req.ProtocolType, memberID
 	}
 	g.insert(c)
+	g.note(c, memberJoined.because(j.req.Reason))
 	g.initial.joined = true
 	g.m.timers.Set(g.timer(sessionTimeout, memberID), j.at.Mono+newMemberTimeout)
 	g.rebalance(j.at, &j.out)
@@ -195,6 +199,9 @@ func (j *joinStep) again(g *classicGroup, c *classicMember) {
 		g.current == classicStable && same && g.leader != c.id:
 		j.out.Replies = append(j.out.Replies, g.joined(c, j.waiter))
 	default:
+		if g.current != classicPreparingRebalance {
+			g.note(c, j.rejoining(same))
+		}
 		g.update(c, j, &j.out)
 		g.rebalance(j.at, &j.out)
 	}
@@ -222,9 +229,11 @@ func (j *joinStep) replace(g *classicGroup, former *classicMember, newID string)
 	c.client, c.assignment, c.unsynced = former.client, former.assignment, former.unsynced
 	g.m.timers.Set(g.timer(sessionTimeout, newID), j.at.Mono+millis(c.sessionTimeout))
 	if g.current == classicStable && g.voteWith(former, c) == *g.protocol {
+		g.m.note(g, staticRestart.of(newID, j.client, c.rebalanceTimeout, false))
 		j.persist(g, former, c)
 		return
 	}
+	g.note(j.member(newID), staticRestart)
 	g.fence(&j.out, former)
 	g.m.timers.Cancel(g.timer(sessionTimeout, former.id))
 	g.replaceMember(former, c)
@@ -256,8 +265,9 @@ func (j *joinStep) persist(g *classicGroup, former, c *classicMember) {
 	j.out.Replies = append(j.out.Replies, coordinator.Reply{To: w.to, Response: resp})
 }
 
-// refuse replies with err, a protocol.Code. The client continues with memberID.
+// refuse replies with the code of err. The client continues with memberID.
 func (j *joinStep) refuse(err error, memberID string) coordinator.Output {
+	j.noteRefusal(err)
 	j.out.Replies = append(j.out.Replies, joinError(j.waiter, err, memberID))
 	return j.out
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"ottla/internal/coordinator"
+	"ottla/internal/facts"
 	"ottla/internal/protocol"
 )
 
@@ -35,6 +36,9 @@ func (g *classicGroup) rebalance(at coordinator.Moment, out *coordinator.Output)
 	}
 	if g.current == classicCompletingRebalance {
 		g.cancelSync(at, out)
+	}
+	if !g.explained {
+		g.m.note(g, facts.Event{Kind: facts.GroupChanged, Detail: "the coordinator cannot continue the current generation", Rebalance: true})
 	}
 	g.allSynced()
 	if g.empty() {
@@ -104,7 +108,7 @@ func (g *classicGroup) completeJoin(at coordinator.Moment, out *coordinator.Outp
 	g.m.timers.Cancel(g.timer(rebalanceTimeout, ""))
 	g.m.timers.Cancel(g.timer(initialDelay, ""))
 	g.initial = initialRebalance{}
-	g.removeAll(out, func(c *classicMember) bool { return c.instanceID == nil && !c.join.waits() })
+	g.removeAll(out, lateToJoin, func(c *classicMember) bool { return c.instanceID == nil && !c.join.waits() })
 	if !g.electLeader() && len(g.inOrder) > 0 {
 		// Only static members remain, and none has rejoined. Wait until they rejoin or their
 		// sessions expire.
@@ -112,7 +116,7 @@ func (g *classicGroup) completeJoin(at coordinator.Moment, out *coordinator.Outp
 		return
 	}
 	g.generation++
-	g.downgraded = false
+	g.downgraded, g.explained = false, false
 	if len(g.inOrder) == 0 {
 		g.protocol = nil
 		g.subscriptions(nil)
@@ -120,6 +124,7 @@ func (g *classicGroup) completeJoin(at coordinator.Moment, out *coordinator.Outp
 		out.Records = append(out.Records, g.record(nil))
 		return
 	}
+	g.m.rebalances.Classic.Add(1)
 	chosen := g.vote()
 	g.protocol = &chosen
 	g.subscriptions(g.protocol)
@@ -151,19 +156,20 @@ func (g *classicGroup) electLeader() bool {
 }
 
 // remove removes a member, if it exists. The caller decides whether to rebalance.
-func (g *classicGroup) remove(out *coordinator.Output, memberID string) {
+func (g *classicGroup) remove(out *coordinator.Output, memberID string, why cause) {
 	if g.byID[memberID] != nil {
-		g.removeAll(out, func(c *classicMember) bool { return c.id == memberID })
+		g.removeAll(out, why, func(c *classicMember) bool { return c.id == memberID })
 	}
 }
 
 // removeAll removes the members that pick selects and fails their waiting requests.
 // They may rejoin as new members.
-func (g *classicGroup) removeAll(out *coordinator.Output, pick func(c *classicMember) bool) {
+func (g *classicGroup) removeAll(out *coordinator.Output, why cause, pick func(c *classicMember) bool) {
 	g.drop(func(c *classicMember) bool {
 		if !pick(c) {
 			return false
 		}
+		g.note(c, why)
 		if c.join.waits() {
 			out.Replies = append(out.Replies, joinError(c.join, protocol.UnknownMemberID, ""))
 		}
@@ -232,7 +238,7 @@ func (g *classicGroup) endPhase(at coordinator.Moment, out *coordinator.Output) 
 		g.completeJoin(at, out)
 	case classicCompletingRebalance, classicStable:
 		lost := g.unsynced > 0
-		g.removeAll(out, func(c *classicMember) bool { return c.unsynced })
+		g.removeAll(out, lateToSync, func(c *classicMember) bool { return c.unsynced })
 		if lost || g.current == classicCompletingRebalance {
 			g.rebalance(at, out)
 		}

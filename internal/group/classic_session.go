@@ -62,7 +62,7 @@ func (g *classicGroup) expireSession(at coordinator.Moment, out *coordinator.Out
 	if c == nil || !c.fresh && (c.join.waits() || c.sync.waits()) {
 		return
 	}
-	g.remove(out, memberID)
+	g.remove(out, memberID, sessionOver)
 	if g.current == classicStable || g.current == classicCompletingRebalance {
 		g.rebalance(at, out)
 		return
@@ -150,7 +150,7 @@ func (g *classicGroup) leaveOne(out *coordinator.Output, who kmsg.LeaveGroupRequ
 			return err
 		}
 	}
-	g.remove(out, memberID)
+	g.remove(out, memberID, leaving(who))
 	return nil
 }
 

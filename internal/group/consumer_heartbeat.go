@@ -88,6 +88,11 @@ func (h *heartbeat) decide() *refusal {
 		}
 	}
 	h.timers.Set(timerKey{h.group.groupID, h.member.id, sessionTimeout}, h.at.Mono+h.member.session(h.own.SessionTimeout))
+	h.noteBeat(h.group, beat{
+		memberID: h.member.id, client: h.client, pollIntervalMs: h.member.sub.RebalanceTimeoutMs,
+		joins:   h.before == nil || h.before.id != h.member.id || h.before.epoch == epochLeaveStatic,
+		changed: h.changed, bumped: h.epoch > h.group.epoch,
+	})
 	return nil
 }
 

@@ -33,8 +33,10 @@ func (m *Machine) consumerLeave(at coordinator.Moment, req *kmsg.ConsumerGroupHe
 	case fail != nil:
 		return out, nil, fail
 	case req.InstanceID != nil && req.MemberEpoch == epochLeaveStatic:
+		g.noteGone(member, memberLeft, false)
 		out.Records = []coordinator.Record{member.leftForNow().assignmentRecord(g.groupID)}
 	default:
+		g.noteGone(member, memberLeft, true)
 		out = g.fence(at, member)
 	}
 	return out, resp, nil
@@ -62,6 +64,7 @@ func (g *consumerGroup) leave(at coordinator.Moment, members []kmsg.LeaveGroupRe
 		case who.InstanceID != nil && who.MemberID != "" && who.MemberID != member.id:
 			errs[i] = protocol.FencedInstanceID
 		case !slices.Contains(gone, member):
+			g.noteGone(member, leaving(who), len(gone) == 0)
 			gone = append(gone, member)
 		}
 	}
@@ -114,6 +117,7 @@ func (g *consumerGroup) due(at coordinator.Moment, key timerKey) coordinator.Out
 		return coordinator.Output{}
 	}
 	g.m.timers.Set(key, at.Mono+fenceAgain)
+	g.noteGone(member, timeouts[key.kind], true)
 	return g.fence(at, member)
 }
 

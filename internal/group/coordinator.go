@@ -12,8 +12,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/activity"
 	"ottla/internal/config"
 	"ottla/internal/coordinator"
+	"ottla/internal/facts"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/meter"
@@ -44,6 +46,8 @@ type Options struct {
 	Code func(error) protocol.Code
 	// Shares has the states of share groups.
 	Shares ShareStates
+	// Activity gets the events of groups. It may be nil.
+	Activity *activity.Store
 }
 
 // Coordinator answers group requests. It has one method per API, called by the handler
@@ -72,7 +76,8 @@ type Coordinator struct {
 	runtime *coordinator.Runtime[*Machine]
 	matcher *matcher
 	// refusals counts the requests that found no memory.
-	refusals atomic.Int64
+	refusals   atomic.Int64
+	rebalances Rebalances
 
 	mu sync.Mutex
 	// random seeds a separate source for each machine.
@@ -99,6 +104,7 @@ func (c *Coordinator) machine(partition int32) *Machine {
 	defer c.mu.Unlock()
 	m := NewMachine(c.options.Config, rand.New(rand.NewPCG(c.random.Uint64(), c.random.Uint64())))
 	m.kept.full = c.full
+	m.activity, m.rebalances = c.options.Activity, &c.rebalances
 	c.ledgers[partition] = m.kept
 	return m
 }
@@ -149,10 +155,14 @@ const maxID = 1024
 
 // OffsetCommit answers OffsetCommit, versions 2–10. Unknown topics and partitions are
 // rejected without consulting the group. They come first in the response.
-func (c *Coordinator) OffsetCommit(ctx context.Context, _ Client, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
+func (c *Coordinator) OffsetCommit(ctx context.Context, client Client, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
 	return c.commitKnown(req, func(known *kmsg.OffsetCommitRequest) (*kmsg.OffsetCommitResponse, error) {
-		return ask[*kmsg.OffsetCommitResponse](ctx, c, req.Group, func(m *Machine, at coordinator.Moment, to coordinator.Ticket) coordinator.Output {
-			return m.OffsetCommit(at, to, known)
+		return askMoving[*kmsg.OffsetCommitResponse](ctx, c, req.Group, client, facts.OffsetsReset, func(m *Machine, at coordinator.Moment, to coordinator.Ticket) coordinator.Output {
+			out := m.OffsetCommit(at, to, known)
+			if len(out.Records) == 0 {
+				return out
+			}
+			return withMoves(out, m.resets(known))
 		})
 	})
 }
@@ -277,7 +287,7 @@ func namedTopics(img *metadata.Image, topics []kmsg.OffsetFetchRequestGroupTopic
 
 // OffsetDelete answers OffsetDelete, version 0. Unknown topics and partitions are
 // rejected independently of the others. They come first in the response.
-func (c *Coordinator) OffsetDelete(ctx context.Context, _ Client, req *kmsg.OffsetDeleteRequest) *kmsg.OffsetDeleteResponse {
+func (c *Coordinator) OffsetDelete(ctx context.Context, client Client, req *kmsg.OffsetDeleteRequest) *kmsg.OffsetDeleteResponse {
 	if req.Group == "" {
 		return failDelete(protocol.InvalidGroupID)
 	}
@@ -289,8 +299,12 @@ func (c *Coordinator) OffsetDelete(ctx context.Context, _ Client, req *kmsg.Offs
 			known.Topics = append(known.Topics, t)
 		}
 	}
-	answer, err := ask[*kmsg.OffsetDeleteResponse](ctx, c, req.Group, func(m *Machine, at coordinator.Moment, to coordinator.Ticket) coordinator.Output {
-		return m.OffsetDelete(at, to, &known)
+	answer, err := askMoving[*kmsg.OffsetDeleteResponse](ctx, c, req.Group, client, facts.OffsetsDeleted, func(m *Machine, at coordinator.Moment, to coordinator.Ticket) coordinator.Output {
+		out := m.OffsetDelete(at, to, &known)
+		if len(out.Records) == 0 {
+			return out
+		}
+		return withMoves(out, m.deletions(&known))
 	})
 	switch {
 	case err != nil:

@@ -2,9 +2,11 @@ package group
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"ottla/internal/coordinator"
+	"ottla/internal/facts"
 	"ottla/internal/metadata"
 )
 
@@ -52,38 +54,51 @@ func (m *Machine) expire(at coordinator.Moment, _ timerKey) coordinator.Output {
 // expireGroup expires the offsets of one group. left reports whether any remain.
 func (m *Machine) expireGroup(at coordinator.Moment, g group) (records []coordinator.Record, left bool) {
 	offsets, now := m.offsets[g.id()], at.Expiry()
-	switch {
-	case offsets == nil:
+	if offsets == nil {
 		return nil, false
-	case !g.expires() || !m.config().OffsetsExpire():
-		return nil, true
 	}
-	since, empty := g.emptySince()
-	retention := m.config().Groups.OffsetsRetention.Milliseconds()
 	left = len(offsets.pending) > 0
+	var expired moves
 	for _, topic := range slices.Sorted(maps.Keys(offsets.committed)) {
-		if g.subscribed(topic) {
+		if m.keeps(g, topic) {
 			left = true
 			continue
 		}
 		for _, id := range slices.Sorted(maps.Keys(offsets.committed[topic])) {
-			c := offsets.committed[topic][id]
-			from := c.timestamp
-			if empty {
-				from = since
-			}
-			over := now-from >= retention
-			if c.expires >= 0 {
-				over = now >= c.expires
-			}
-			if !over || offsets.unstable(topic, id) || c.mirrored && at.Image.MirrorsGroup(g.id()) {
+			if now < m.expiry(at, g, topic, id) {
 				left = true
 				continue
 			}
 			records = append(records, offsetTombstone(g.id(), topic, id))
+			expired.add(topic, id, offsets.committed[topic][id].offset, -1)
 		}
 	}
+	expired.record(m.activity, g.id(), facts.Event{Kind: facts.OffsetsExpired, Detail: "the group has not used them for offsets.retention.minutes"})
 	return records, left
+}
+
+// keeps reports whether no offset of a topic may expire in the group's current state.
+func (m *Machine) keeps(g group, topic string) bool {
+	return !g.expires() || !m.config().OffsetsExpire() || g.subscribed(topic)
+}
+
+const never int64 = math.MaxInt64
+
+// expiry returns when a committed offset expires, in ms, unless the group keeps its topic.
+func (m *Machine) expiry(at coordinator.Moment, g group, topic string, partition int32) int64 {
+	offsets := m.offsets[g.id()]
+	c := offsets.committed[topic][partition]
+	since, empty := g.emptySince()
+	switch {
+	case offsets.unstable(topic, partition), c.mirrored && at.Image.MirrorsGroup(g.id()):
+		return never
+	case c.expires >= 0:
+		return c.expires
+	case !empty:
+		since = c.timestamp
+	}
+	retention := m.config().Groups.OffsetsRetention.Milliseconds()
+	return min(since, never-retention) + retention
 }
 
 // forgetTopics deletes the offsets of deleted topics. If topics is nil, it checks all

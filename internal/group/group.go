@@ -90,6 +90,9 @@ type Client struct {
 	ID string
 	// Host is the peer's address as Kafka shows it, "/127.0.0.1".
 	Host string
+	// Port, User and Software are only for events. The log does not store them.
+	Port           uint16
+	User, Software string
 	// Hidden reports the topics that the client may not describe. Regular expressions
 	// do not match them. It may be nil, and may be called after the request.
 	Hidden func(topic string) bool

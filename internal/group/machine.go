@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"ottla/internal/activity"
 	"ottla/internal/config"
 	"ottla/internal/coordinator"
 	"ottla/internal/metadata"
@@ -24,6 +25,11 @@ type Machine struct {
 	config func() *config.Broker
 	// random generates member ids.
 	random *rand.Rand
+
+	// activity and rebalances are told what happens. loadedMs is since when (Moment.Wall).
+	activity   *activity.Store
+	rebalances *Rebalances
+	loadedMs   int64
 
 	// kept counts the memory of the fields below.
 	kept   *ledger
@@ -102,13 +108,14 @@ func NewMachine(config func() *config.Broker, random *rand.Rand) *Machine {
 	kept := &ledger{}
 	return &Machine{
 		config: config, random: random, kept: kept, timers: timers{bytes: &kept.timers}, groups: map[string]group{}, stateJobs: map[string]*stateJob{},
-		offsets: map[string]*groupOffsets{}, transactions: map[int64]map[string]bool{}, silent: map[string]bool{},
+		offsets: map[string]*groupOffsets{}, transactions: map[int64]map[string]bool{}, silent: map[string]bool{}, rebalances: new(Rebalances),
 	}
 }
 
 // Loaded starts the sessions of all groups. It deletes the offsets of topics that were
 // deleted while the partition was not loaded.
 func (m *Machine) Loaded(at coordinator.Moment) coordinator.Output {
+	m.loadedMs = at.Wall
 	m.expireLater(at)
 	out := m.forgetTopics(at, nil)
 	for _, id := range m.sorted() {

@@ -24,6 +24,8 @@ type CommittedOffset struct {
 	Topic     string
 	Partition int32
 	Offset    int64
+	// Subscribed is true if a member may be reading the topic.
+	Subscribed bool
 }
 
 // metricsPiece limits the offsets and groups listed in one shard step, so that
@@ -118,7 +120,7 @@ func (m *Machine) metrics(ids []string, limit int) (piece []Metrics, done int) {
 		}
 		f := Metrics{Group: id, Members: g.size()}
 		if o := m.offsets[id]; o != nil {
-			f.list(o.committed, limit)
+			f.list(g, o.committed, limit)
 		}
 		piece = append(piece, f)
 		limit -= max(1, len(f.Offsets))
@@ -128,14 +130,15 @@ func (m *Machine) metrics(ids []string, limit int) (piece []Metrics, done int) {
 }
 
 // list adds a group's offsets. Each topic is added completely or not at all.
-func (f *Metrics) list(topics map[string]partitions, limit int) {
+func (f *Metrics) list(g group, topics map[string]partitions, limit int) {
 	for _, topic := range slices.Sorted(maps.Keys(topics)) {
 		if len(f.Offsets)+len(topics[topic]) > limit {
 			f.Omitted += len(topics[topic])
 			continue
 		}
+		subscribed := g.subscribed(topic)
 		for partition, at := range topics[topic] {
-			f.Offsets = append(f.Offsets, CommittedOffset{topic, partition, at.offset})
+			f.Offsets = append(f.Offsets, CommittedOffset{topic, partition, at.offset, subscribed})
 		}
 	}
 }

@@ -21,6 +21,8 @@ type groupOffsets struct {
 	committed map[string]partitions
 	// pending holds the offsets of open transactions, by producer id (T14).
 	pending map[int64]map[string]partitions
+	// fromOutside is true if the last commit did not come from a member. It is soft.
+	fromOutside bool
 }
 
 // partitions are the offsets of one topic, by partition.

@@ -84,7 +84,7 @@ func (g *classicGroup) missesLoss(img *metadata.Image, targets *coordinator.Rewi
 // when they have joined again.
 func (g *classicGroup) restart(at coordinator.Moment, out *coordinator.Output, targets *coordinator.RewindTargets) {
 	g.restartedUntil = targets.UntilMs
-	g.removeAll(out, func(*classicMember) bool { return true })
+	g.removeAll(out, logRewound, func(*classicMember) bool { return true })
 	g.rebalance(at, out)
 }
 

@@ -164,7 +164,9 @@ func (g *shareGroup) namesWith(memberID string, own []string) []string {
 }
 
 // remove returns the records that take a member out.
-func (g *shareGroup) remove(at coordinator.Moment, id string) []coordinator.Record {
+func (g *shareGroup) remove(at coordinator.Moment, id string, why cause) []coordinator.Record {
+	sub := g.member(id).sub
+	g.m.note(g, why.of(id, Client{ID: sub.ClientID, Host: sub.ClientHost}, 0, true))
 	return []coordinator.Record{
 		newRecord(&ShareGroupCurrentMemberAssignmentKey{g.groupID, id}, nil),
 		newRecord(&ShareGroupTargetAssignmentMemberKey{g.groupID, id}, nil),
@@ -180,7 +182,7 @@ func (g *shareGroup) due(at coordinator.Moment, key timerKey) coordinator.Output
 		return coordinator.Output{}
 	}
 	g.m.timers.Set(key, at.Mono+fenceAgain)
-	return coordinator.Output{Records: g.remove(at, key.member)}
+	return coordinator.Output{Records: g.remove(at, key.member, sessionOver)}
 }
 
 // loaded begins the sessions of the members.

@@ -73,7 +73,7 @@ func (m *Machine) shareGroupHeartbeat(at coordinator.Moment, c Client, req *kmsg
 		return nil, refuseShare(fail)
 	}
 	if req.MemberEpoch == epochLeave {
-		return h.remove(at, h.memberID), &kmsg.ShareGroupHeartbeatResponse{MemberID: &h.memberID, MemberEpoch: epochLeave}
+		return h.remove(at, h.memberID, memberLeft), &kmsg.ShareGroupHeartbeatResponse{MemberID: &h.memberID, MemberEpoch: epochLeave}
 	}
 	if fail := h.update(c); fail != nil {
 		return nil, refuseShare(fail)
@@ -89,6 +89,7 @@ func (m *Machine) shareGroupHeartbeat(at coordinator.Moment, c Client, req *kmsg
 		h.bump(names)
 	}
 	h.reconcile(h.assign())
+	m.noteBeat(h.shareGroup, beat{memberID: h.memberID, client: c, joins: h.members[h.memberID] == nil, changed: h.resubscribes(), bumped: h.epoch > h.meta.Epoch})
 	return h.records, h.reply()
 }
 

@@ -213,16 +213,17 @@ func (g *streamsGroup) due(at coordinator.Moment, key timerKey) (out coordinator
 	case member == nil:
 	case key.kind == sessionTimeout, key.kind == revokeTimeout && member.State == streams.Unrevoked:
 		g.m.timers.Set(key, at.Mono+fenceAgain)
-		out.Records = g.fence(member.id)
+		out.Records = g.fence(member, timeouts[key.kind])
 	}
 	return out
 }
 
 // fence removes a member and frees its tasks.
-func (g *streamsGroup) fence(id string) []coordinator.Record {
+func (g *streamsGroup) fence(m *streamsMember, why cause) []coordinator.Record {
+	g.m.note(g, why.of(m.id, Client{ID: m.meta.ClientID, Host: m.meta.ClientHost}, m.meta.RebalanceTimeoutMs, true))
 	meta := g.meta
 	meta.Epoch++
-	return append(g.memberTombstones(id), newRecord(&streams.MetadataKey{GroupID: g.groupID}, &meta))
+	return append(g.memberTombstones(m.id), newRecord(&streams.MetadataKey{GroupID: g.groupID}, &meta))
 }
 
 func (g *streamsGroup) memberTombstones(id string) []coordinator.Record {

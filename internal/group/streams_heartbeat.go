@@ -52,6 +52,12 @@ func (m *Machine) StreamsGroupHeartbeat(at coordinator.Moment, to coordinator.Ti
 			return coordinator.Answer(to, RefuseStreams(fail.code, &fail.message))
 		}
 	}
+	if req.MemberEpoch >= 0 {
+		m.noteBeat(h.group, beat{
+			memberID: h.member.id, client: c, pollIntervalMs: h.member.meta.RebalanceTimeoutMs,
+			joins: req.MemberEpoch == epochJoin, changed: h.changed, bumped: h.epoch > h.group.meta.Epoch,
+		})
+	}
 	return coordinator.Output{Records: h.records, Replies: []coordinator.Reply{{To: to, Response: h.reply}}}
 }
 
@@ -107,7 +113,7 @@ func (h *streamsBeat) leave() (fail *refusal) {
 	case h.req.MemberEpoch == epochLeaveStatic:
 		h.leaveForNow(m)
 	default:
-		h.records = h.group.fence(m.id)
+		h.records = h.group.fence(m, memberLeft)
 	}
 	h.noteShutdown()
 	h.reply.MemberID, h.reply.MemberEpoch = strings.Clone(h.req.MemberID), h.req.MemberEpoch
