@@ -6,7 +6,10 @@ import (
 	"errors"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/acl"
+	"ottla/internal/activity"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -130,10 +133,11 @@ func (c *produceCall) append(ctx context.Context, r *Request) {
 			result.BaseOffset, result.LogAppendTimeMillis, result.LogStartOffset = -1, -1, -1
 			outcome := err
 			if outcome == nil {
-				outcome = c.appendOne(ctx, r.Session, result, name, t.ID, p, produceWait{i, j})
+				outcome = c.appendOne(ctx, r, result, name, t.ID, p, produceWait{i, j})
 			}
 			if outcome != nil {
 				c.fail(out, result, outcome)
+				c.h.refusedRecords(r, name, outcome)
 			}
 		}
 	}
@@ -182,7 +186,7 @@ func (c *produceCall) topic(name string, id metadata.UUID) *metadata.Topic {
 	return img.TopicByName(name)
 }
 
-func (c *produceCall) appendOne(ctx context.Context, s *Session, result *protocol.ProduceResponsePartition, topic string, id metadata.UUID, p *protocol.ProducePartition, at produceWait) error {
+func (c *produceCall) appendOne(ctx context.Context, r *Request, result *protocol.ProduceResponsePartition, topic string, id metadata.UUID, p *protocol.ProducePartition, at produceWait) error {
 	batch, err := record.Single(p.Records)
 	if err != nil {
 		return err
@@ -193,16 +197,16 @@ func (c *produceCall) appendOne(ctx context.Context, s *Session, result *protoco
 	if batch.IsTransactional() && c.request.TransactionalID == nil {
 		return protocol.TransactionalIDAuthorizationFailed
 	}
-	if err = s.refused.take(topic, p.Index, batch); err == nil {
-		err = c.appendBatch(ctx, result, topic, id, batch, at)
+	if err = r.Session.refused.take(topic, p.Index, batch); err == nil {
+		err = c.appendBatch(ctx, r, result, topic, id, batch, at)
 	}
 	if err != nil {
-		s.refused.note(topic, p.Index, batch, err)
+		r.Session.refused.note(topic, p.Index, batch, err)
 	}
 	return err
 }
 
-func (c *produceCall) appendBatch(ctx context.Context, result *protocol.ProduceResponsePartition, topic string, id metadata.UUID, batch record.Batch, at produceWait) error {
+func (c *produceCall) appendBatch(ctx context.Context, r *Request, result *protocol.ProduceResponsePartition, topic string, id metadata.UUID, batch record.Batch, at produceWait) error {
 	partition, err := c.h.served(topic, result.Index, c.request.Acks == replica.AcksAll)
 	if err != nil {
 		return err
@@ -217,11 +221,11 @@ func (c *produceCall) appendBatch(ctx context.Context, result *protocol.ProduceR
 	if batch.IsTransactional() {
 		return c.hold(partition, batch, at)
 	}
-	return c.write(result, partition, batch, storage.TxnCheck{}, at)
+	return c.write(r, result, partition, batch, storage.TxnCheck{}, at)
 }
 
 // write appends a batch and notes its offset.
-func (c *produceCall) write(result *protocol.ProduceResponsePartition, partition *replica.Partition, batch record.Batch, check storage.TxnCheck, at produceWait) error {
+func (c *produceCall) write(r *Request, result *protocol.ProduceResponsePartition, partition *replica.Partition, batch record.Batch, check storage.TxnCheck, at produceWait) error {
 	appended, err := partition.Append(batch, replica.AppendOptions{Acks: c.request.Acks, Origin: record.Client, Txn: check})
 	if err != nil {
 		if errors.Is(err, storage.ErrOutOfOrderSequence) {
@@ -233,6 +237,11 @@ func (c *produceCall) write(result *protocol.ProduceResponsePartition, partition
 		return err
 	}
 	result.BaseOffset, result.LogAppendTimeMillis, result.LogStartOffset = appended.BaseOffset, appended.LogAppendTime, appended.LogStart
+	partition.SampleWrite(r.Received, appended.BaseOffset, batch.MaxTimestamp())
+	r.Session.activity.Wrote(activity.Write{
+		Topic: partition.TopicPartition().Topic, Version: c.version, Bytes: len(batch),
+		TimestampMs: batch.MaxTimestamp(), ProducerID: batch.ProducerID(), Sequence: batch.BaseSequence(),
+	})
 	if c.request.Acks == replica.AcksAll {
 		if c.pending == nil {
 			c.pending = replica.NewPending()
@@ -267,6 +276,7 @@ func (c *produceCall) fail(topic *protocol.ProduceResponseTopic, result *protoco
 		c.failed = err
 	}
 	result.Error = code(err)
+	c.h.countError(kmsg.Produce, result.Error)
 	if result.Error == protocol.NotLeaderOrFollower && !errors.Is(err, errMaybeReplaced) {
 		result.CurrentLeader = currentLeader(c.topic(topic.Name, topic.ID), result.Index)
 		c.response.NodeEndpoints = c.h.withEndpoint(c.response.NodeEndpoints, result.CurrentLeader, c.listener)

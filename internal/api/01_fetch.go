@@ -1,13 +1,17 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/acl"
+	"ottla/internal/activity"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
@@ -57,6 +61,7 @@ func (h *Handler) fetch(ctx context.Context, r *Request) (Reply, error) {
 	call.isolation = isolationOf(call.req.IsolationLevel)
 	if err := call.openSession(r.Header.ClientID); err != nil {
 		call.response.Error = code(err)
+		h.countError(kmsg.Fetch, call.response.Error)
 		return call.reply, nil
 	}
 	if err := r.Meter.Charge(len(call.session.partitions) * foundPartition); err != nil {
@@ -64,7 +69,7 @@ func (h *Handler) fetch(ctx context.Context, r *Request) (Reply, error) {
 		return Reply{}, err
 	}
 	call.limits(r)
-	defer func() { r.usage.fetched = call.bytes }()
+	defer call.observe(r)
 	call.resolve(r)
 	call.readAll(r)
 	if (call.satisfied() || call.req.MaxWaitMillis <= 0) && call.downloadWait() == 0 {
@@ -266,7 +271,7 @@ func (c *fetchCall) resolve(r *Request) {
 		case c.req.ReplicaID >= 0:
 			f.unresolved = errFollower
 		case !validIsolation(c.req.IsolationLevel):
-			f.unresolved = protocol.UnknownServerError // matches Kafka
+			f.unresolved = errIsolation
 		}
 	}
 }
@@ -309,6 +314,12 @@ func (c *fetchCall) locate(want *fetchPartition, img *metadata.Image) (*replica.
 	return p, err
 }
 
+// Kafka has no better code for these mistakes.
+var (
+	errIsolation    = protocol.Errorf(protocol.UnknownServerError, "The isolation level must be 0 or 1.")
+	errNegativeSize = protocol.Errorf(protocol.UnknownServerError, "The size limits of a fetch must not be negative.")
+)
+
 // errFollower refuses a replica that is no follower: NOT_LEADER_OR_FOLLOWER, without a leader.
 var errFollower = fmt.Errorf("a follower must be another broker and send its broker epoch: %w", replica.ErrNotLeader)
 
@@ -338,7 +349,7 @@ func (c *fetchCall) read(f *fetched, evictedBytes int) {
 		c.evicted = evictedReads{seen: true, bytes: c.evicted.bytes + f.read.Records.Len()}
 	}
 	if f.err == nil && (c.req.MaxBytes < 0 || f.want.maxBytes < 0) && f.want.offset < f.read.Limit(c.isolation) {
-		f.err = protocol.UnknownServerError // matches Kafka when there is data to read
+		f.err = errNegativeSize // as in Kafka, only when there is data to read
 	}
 	if f.err != nil || f.read.Diverging != nil || f.elsewhere || (f.read.Behind || f.read.Evicted) && f.read.Records.Len() > 0 {
 		c.urgent = true
@@ -396,6 +407,30 @@ func (c *fetchCall) wait(ctx context.Context, limit time.Duration) {
 			timer.Reset(more)
 		case <-ctx.Done():
 			return
+		}
+	}
+}
+
+// observe reports the result to the quotas, the metrics and the list of clients.
+func (c *fetchCall) observe(r *Request) {
+	r.usage.fetched = c.bytes
+	conn := &r.Session.activity
+	wantsIdle := conn.WantsIdle()
+	for i := range c.found {
+		f := &c.found[i]
+		if f.err == nil && f.read.Records.Len() == 0 && !wantsIdle {
+			continue
+		}
+		topic, result := cmp.Or(f.want.topic, f.want.known), code(f.err)
+		if f.err != nil {
+			c.h.countError(kmsg.Fetch, result)
+			c.h.refusedRecords(r, topic, f.err)
+		}
+		if f.err == nil || result == protocol.OffsetOutOfRange {
+			conn.Read(activity.Read{
+				Topic: topic, Partition: f.want.partition, Offset: f.want.offset, Bytes: f.read.Records.Len(),
+				Version: c.version, Committed: c.isolation == replica.ReadCommitted, OutOfRange: f.err != nil,
+			})
 		}
 	}
 }

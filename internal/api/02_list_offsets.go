@@ -37,7 +37,7 @@ func (h *Handler) listOffsets(ctx context.Context, r *Request, req *kmsg.ListOff
 			found, err := replica.Offset{Offset: -1, Timestamp: -1, LeaderEpoch: -1}, error(protocol.InvalidRequest)
 			switch {
 			case !validIsolation(req.IsolationLevel):
-				err = protocol.UnknownServerError // matches Kafka
+				err = errIsolation
 			case !twice[fetchKey{topic: t.Topic, partition: p.Partition}]:
 				found, err = h.listOffset(t.Topic, p, req, r.Header.Version, (*replica.Partition).ListOffset)
 			}
@@ -45,7 +45,7 @@ func (h *Handler) listOffsets(ctx context.Context, r *Request, req *kmsg.ListOff
 				evicted, err = append(evicted, offsetSearch{len(resp.Topics), len(topic.Partitions)}), protocol.RequestTimedOut
 			}
 			out.Offset, out.Timestamp, out.LeaderEpoch = found.Offset, found.Timestamp, found.LeaderEpoch
-			out.ErrorCode = int16(code(err))
+			out.ErrorCode = r.errorCode(err)
 			topic.Partitions = append(topic.Partitions, out)
 		}
 		resp.Topics = append(resp.Topics, topic)

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,6 +9,7 @@ import (
 	"ottla/internal/acl"
 	"ottla/internal/config"
 	"ottla/internal/controller"
+	"ottla/internal/facts"
 	"ottla/internal/metadata"
 	"ottla/internal/meter"
 	"ottla/internal/protocol"
@@ -28,6 +28,7 @@ func (h *Handler) metadata(ctx context.Context, r *Request, req *kmsg.MetadataRe
 	resp := kmsg.NewPtrMetadataResponse()
 	resp.ControllerID, resp.AuthorizedOperations = -1, noOperations
 	if err := checkMetadataTopics(r.Header.Version, req.Topics); err != nil {
+		r.noteCause(err)
 		return failMetadata(req, resp, err), nil
 	}
 	stale := h.staleness() >= Stale
@@ -72,22 +73,21 @@ func (h *Handler) metadata(ctx context.Context, r *Request, req *kmsg.MetadataRe
 		resp.Brokers = slices.DeleteFunc(resp.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == h.Static.NodeID })
 		resp.ControllerID = resp.Brokers[0].NodeID
 	}
-	return resp, h.addIdentity(r, req, resp)
+	return resp, h.answerTags(ctx, r, req, resp)
 }
 
-func (h *Handler) addIdentity(r *Request, req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) error {
-	if h.Identify == nil || req.Topics == nil || len(req.Topics) > 0 { // the usual requests need not be encoded again
+// answerTags answers Ottla's own tagged fields, which come with an empty list of topics.
+func (h *Handler) answerTags(ctx context.Context, r *Request, req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) error {
+	if req.Topics == nil || len(req.Topics) > 0 { // the usual requests need not be encoded again
 		return nil
 	}
-	if _, asked := r.privateTag(req, protocol.IdentityTag); !asked {
-		return nil
+	if _, asked := r.privateTag(req, protocol.IdentityTag); asked && h.Identify != nil {
+		return setJSONTag(r, &resp.UnknownTags, protocol.IdentityTag, h.Identify(r.caller()))
 	}
-	text, err := json.Marshal(h.Identify(r.caller()))
-	if err != nil {
-		return err
+	if query, asked := r.privateTag(req, protocol.FactsTag); asked && h.Activity != nil {
+		return h.addFacts(ctx, r, query, resp)
 	}
-	resp.UnknownTags.Set(protocol.IdentityTag, text)
-	return r.Meter.Charge(len(text))
+	return nil
 }
 
 // deniedTopics removes from a request the topics that the sender may not describe,
@@ -98,6 +98,7 @@ func (h *Handler) deniedTopics(r *Request, req *kmsg.MetadataRequest, create boo
 		return nil
 	}
 	view, byID := clusterView{img: h.Controller.Image()}, usesIDs(req.Topics)
+	r.topicsByID = byID
 	kept := req.Topics[:0]
 	for _, t := range req.Topics {
 		found, name, reason := view.find(t, byID), deref(t.Topic), protocol.TopicAuthorizationFailed
@@ -137,7 +138,7 @@ func checkMetadataTopics(version int16, topics []kmsg.MetadataRequestTopic) erro
 	for _, t := range topics {
 		if version >= 12 {
 			if t.Topic == nil && t.TopicID == (metadata.UUID{}) {
-				return protocol.UnknownServerError
+				return protocol.Errorf(protocol.UnknownServerError, "A topic of the request has neither a name nor an id.")
 			}
 			continue
 		}
@@ -192,7 +193,9 @@ func (h *Handler) autoCreate(ctx context.Context, r *Request, topics []kmsg.Meta
 	if len(create.Topics) == 0 {
 		return
 	}
-	for _, t := range h.CreateTopics(ctx, create).Topics {
+	created := h.CreateTopics(ctx, create)
+	h.recordCreated(r, facts.TopicAutoCreated, created)
+	for _, t := range created.Topics {
 		if protocol.Code(t.ErrorCode) == protocol.PolicyViolation { // the response has no field for the reason
 			h.Log.Warn("a topic is not created automatically", "topic", t.Topic, "reason", deref(t.ErrorMessage))
 			return

@@ -10,7 +10,8 @@ import (
 
 // client identifies the sender of a request for the group coordinator.
 func client(r *Request) group.Client {
-	return group.Client{ID: r.Header.ClientID, Host: r.Session.ClientHost()}
+	s := r.Session
+	return group.Client{ID: r.Header.ClientID, Host: s.ClientHost(), Port: s.Peer.Port(), User: r.Principal, Software: s.sender.Software}
 }
 
 // offsetCommit passes OffsetCommit, versions 2–10, to the group coordinator.

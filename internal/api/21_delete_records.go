@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/activity"
+	"ottla/internal/facts"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/xsync"
@@ -26,9 +28,9 @@ func (h *Handler) deleteRecords(ctx context.Context, r *Request, req *kmsg.Delet
 		topic := kmsg.NewDeleteRecordsResponseTopic()
 		topic.Topic, topic.Partitions = t.Topic, make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
-			d, err := h.deleteBelow(t.Topic, p.Partition, p.Offset)
+			d, err := h.deleteBelow(r, t.Topic, p.Partition, p.Offset)
 			d.out = &topic.Partitions[i]
-			d.out.Partition, d.out.LowWatermark, d.out.ErrorCode = p.Partition, -1, int16(code(err))
+			d.out.Partition, d.out.LowWatermark, d.out.ErrorCode = p.Partition, -1, r.errorCode(err)
 			if err == nil {
 				waiting = append(waiting, d)
 			}
@@ -51,12 +53,17 @@ type deletion struct {
 }
 
 // deleteBelow moves the log start of the leader.
-func (h *Handler) deleteBelow(topic string, id int32, offset int64) (d deletion, err error) {
+func (h *Handler) deleteBelow(r *Request, topic string, id int32, offset int64) (d deletion, err error) {
 	if isInternalTopic(topic) && h.Controller.Image().TopicByName(topic) != nil {
 		return d, protocol.InvalidTopicException
 	}
-	if d.partition, err = h.Replicas.Partition(topic, id); err == nil {
-		d.start, err = d.partition.DeleteRecords(offset)
+	if d.partition, err = h.Replicas.Partition(topic, id); err != nil {
+		return d, err
+	}
+	before, _ := d.partition.Bounds()
+	if d.start, err = d.partition.DeleteRecords(offset); err == nil && d.start > before {
+		moved := facts.Offsets{Topic: topic, Partition: id, From: before, To: d.start}
+		h.record(r, activity.Topic(topic), facts.Event{Kind: facts.RecordsDeleted, Offsets: moved})
 	}
 	return d, err
 }

@@ -36,7 +36,7 @@ func (h *Handler) describeConfigs(_ context.Context, r *Request, req *kmsg.Descr
 		}
 		entries, err := h.configEntries(r.Meter, resource)
 		if err != nil {
-			out.ErrorCode = int16(code(err))
+			out.ErrorCode = r.errorCode(err)
 		}
 		if err != nil && !errors.Is(err, protocol.UnknownTopicOrPartition) { // that error has no message in Kafka
 			out.ErrorMessage = message(err)

@@ -22,7 +22,7 @@ func (h *Handler) alterConfigs(ctx context.Context, r *Request, req *kmsg.AlterC
 		resource, result := &req.Resources[i], &resp.Resources[i]
 		if err := brokers.check(checking, brokers.asIncremental(resource)); err != nil {
 			result.ResourceType, result.ResourceName = resource.ResourceType, resource.ResourceName
-			result.ErrorCode, result.ErrorMessage = int16(code(err)), message(err)
+			result.ErrorCode, result.ErrorMessage = r.errorCode(err), message(err)
 			continue
 		}
 		forward.Resources = append(forward.Resources, *resource)

@@ -50,7 +50,7 @@ func (h *Handler) alterReplicaLogDirs(ctx context.Context, r *Request, req *kmsg
 				if err == nil {
 					err = h.moveReplica(t.Topic, partition, dir)
 				}
-				topic.Partitions = append(topic.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: partition, ErrorCode: int16(code(err))})
+				topic.Partitions = append(topic.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: partition, ErrorCode: r.errorCode(err)})
 			}
 		}
 	}

@@ -20,7 +20,7 @@ func (h *Handler) createDelegationToken(ctx context.Context, r *Request, req *km
 		owner = deref(req.OwnerPrincipalType) + ":" + *req.OwnerPrincipalName
 	}
 	t, err := h.createToken(ctx, r, req, owner)
-	resp := &kmsg.CreateDelegationTokenResponse{ErrorCode: int16(code(err)), IssueTimestamp: -1, ExpiryTimestamp: -1, MaxTimestamp: -1}
+	resp := &kmsg.CreateDelegationTokenResponse{ErrorCode: r.errorCode(err), IssueTimestamp: -1, ExpiryTimestamp: -1, MaxTimestamp: -1}
 	resp.PrincipalType, resp.PrincipalName = splitPrincipal(owner)
 	resp.TokenRequesterPrincipalType, resp.TokenRequesterPrincipalName = splitPrincipal(r.Principal)
 	if err == nil {

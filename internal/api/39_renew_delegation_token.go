@@ -13,7 +13,7 @@ import (
 // owner, requester and renewers.
 func (h *Handler) renewDelegationToken(ctx context.Context, r *Request, req *kmsg.RenewDelegationTokenRequest) (kmsg.Response, error) {
 	expiry, err := h.changeToken(ctx, r, controller.TokenChange{HMAC: req.HMAC, Period: req.RenewTimeMillis, Renew: true})
-	return &kmsg.RenewDelegationTokenResponse{ErrorCode: int16(code(err)), ExpiryTimestamp: expiry}, nil
+	return &kmsg.RenewDelegationTokenResponse{ErrorCode: r.errorCode(err), ExpiryTimestamp: expiry}, nil
 }
 
 // changeToken returns the new expiry, -1 with an error.

@@ -12,5 +12,5 @@ import (
 // owner, requester and renewers.
 func (h *Handler) expireDelegationToken(ctx context.Context, r *Request, req *kmsg.ExpireDelegationTokenRequest) (kmsg.Response, error) {
 	expiry, err := h.changeToken(ctx, r, controller.TokenChange{HMAC: req.HMAC, Period: req.ExpiryPeriodMillis})
-	return &kmsg.ExpireDelegationTokenResponse{ErrorCode: int16(code(err)), ExpiryTimestamp: expiry}, nil
+	return &kmsg.ExpireDelegationTokenResponse{ErrorCode: r.errorCode(err), ExpiryTimestamp: expiry}, nil
 }

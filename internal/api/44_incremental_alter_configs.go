@@ -39,7 +39,7 @@ func (h *Handler) incrementalAlterConfigs(ctx context.Context, r *Request, req *
 		result := kmsg.NewIncrementalAlterConfigsResponseResource()
 		result.ResourceType, result.ResourceName = resource.ResourceType, resource.ResourceName
 		if err != nil {
-			result.ErrorCode, result.ErrorMessage = int16(code(err)), message(err)
+			result.ErrorCode, result.ErrorMessage = r.errorCode(err), message(err)
 		}
 		resp.Resources[i] = result
 	}

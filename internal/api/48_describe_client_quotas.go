@@ -21,11 +21,11 @@ const (
 // describeClientQuotas answers DescribeClientQuotas, versions 0–1 (KIP-546).
 //
 // DescribeConfigs on the cluster.
-func (h *Handler) describeClientQuotas(_ context.Context, _ *Request, req *kmsg.DescribeClientQuotasRequest) (kmsg.Response, error) {
+func (h *Handler) describeClientQuotas(_ context.Context, r *Request, req *kmsg.DescribeClientQuotasRequest) (kmsg.Response, error) {
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
 	resp.ErrorMessage = new(string)
 	if err := checkQuotaFilter(req.Components); err != nil {
-		resp.ErrorCode, resp.ErrorMessage = int16(code(err)), message(err)
+		resp.ErrorCode, resp.ErrorMessage = r.errorCode(err), message(err)
 		return resp, nil
 	}
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{}

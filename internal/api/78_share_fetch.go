@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/activity"
 	"ottla/internal/protocol"
 	"ottla/internal/share"
 	"ottla/internal/share/inflight"
@@ -34,7 +35,7 @@ func (h *Handler) shareFetch(ctx context.Context, r *Request) (Reply, error) {
 		fetch, err = h.fetchShares(ctx, r, req, call)
 	}
 	if err != nil {
-		resp.ErrorCode = int16(code(err))
+		resp.ErrorCode = r.errorCode(err)
 		return respond(r, resp), r.Meter.Err()
 	}
 	resp.AcquisitionLockTimeoutMillis = int32(call.Config.LockDuration.Milliseconds())
@@ -42,12 +43,24 @@ func (h *Handler) shareFetch(ctx context.Context, r *Request) (Reply, error) {
 		call.Results = slices.DeleteFunc(call.Results, func(r share.Result) bool { return !r.Acked })
 	}
 	h.fillShareFetch(r, resp, call.Results)
-	for i := range call.Results {
-		r.usage.fetched += call.Results[i].Bytes()
-	}
+	r.response = resp
+	h.observeShares(r, call.Results)
 	return Reply{Repeatable: true, throttled: resp, Release: fetch.Release, Encode: func(dst []byte) (Payload, error) {
 		return encodeShareFetch(dst, resp, call.Results), nil
 	}}, nil
+}
+
+// observeShares reports the fetched bytes to the quotas and the list of clients.
+func (h *Handler) observeShares(r *Request, results []share.Result) {
+	img := h.Controller.Image()
+	for i := range results {
+		result := &results[i]
+		r.usage.fetched += result.Bytes()
+		r.noteCause(result.Err)
+		if t := img.TopicByID(result.TopicID); t != nil && result.Bytes() > 0 {
+			r.Session.activity.Read(activity.Read{Topic: t.Name, Offset: activity.NoOffset, Bytes: result.Bytes(), Version: -1})
+		}
+	}
 }
 
 func (h *Handler) fetchShares(ctx context.Context, r *Request, req *kmsg.ShareFetchRequest, call *share.Request) (*share.Fetch, error) {

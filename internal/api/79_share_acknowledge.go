@@ -16,7 +16,7 @@ import (
 func (h *Handler) shareAcknowledge(ctx context.Context, r *Request, req *kmsg.ShareAcknowledgeRequest) (kmsg.Response, error) {
 	resp := kmsg.NewPtrShareAcknowledgeResponse()
 	call, err := h.acknowledgeShares(ctx, r, req)
-	if resp.ErrorCode = int16(code(err)); resp.ErrorCode != 0 {
+	if resp.ErrorCode = r.errorCode(err); resp.ErrorCode != 0 {
 		return resp, nil
 	}
 	resp.AcquisitionLockTimeoutMillis = int32(call.Config.LockDuration.Milliseconds())

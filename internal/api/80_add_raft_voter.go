@@ -15,7 +15,7 @@ import (
 // after the commit.
 //
 // Alter on the cluster.
-func (h *Handler) addRaftVoter(ctx context.Context, _ *Request, req *kmsg.AddRaftVoterRequest) (kmsg.Response, error) {
+func (h *Handler) addRaftVoter(ctx context.Context, r *Request, req *kmsg.AddRaftVoterRequest) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
 	endpoints := make([]metadata.VoterEndpoint, len(req.Listeners))
@@ -26,7 +26,7 @@ func (h *Handler) addRaftVoter(ctx context.Context, _ *Request, req *kmsg.AddRaf
 	if err == nil {
 		err = h.Transport.AddVoter(ctx, key, endpoints)
 	}
-	return &kmsg.AddRaftVoterResponse{ErrorCode: int16(code(err)), ErrorMessage: message(err)}, nil
+	return &kmsg.AddRaftVoterResponse{ErrorCode: r.errorCode(err), ErrorMessage: message(err)}, nil
 }
 
 // voterKey checks the fields that all requests about a voter have.

@@ -13,7 +13,7 @@ import (
 // endpoints.
 //
 // ClusterAction on the cluster.
-func (h *Handler) updateRaftVoter(ctx context.Context, _ *Request, req *kmsg.UpdateRaftVoterRequest) (kmsg.Response, error) {
+func (h *Handler) updateRaftVoter(ctx context.Context, r *Request, req *kmsg.UpdateRaftVoterRequest) (kmsg.Response, error) {
 	endpoints := make([]metadata.VoterEndpoint, len(req.Listeners))
 	for i, l := range req.Listeners {
 		endpoints[i] = metadata.VoterEndpoint{Name: l.Name, Host: l.Host, Port: l.Port}
@@ -30,6 +30,6 @@ func (h *Handler) updateRaftVoter(ctx context.Context, _ *Request, req *kmsg.Upd
 		err = h.Transport.UpdateVoter(ctx, key, endpoints)
 	}
 	resp := kmsg.NewPtrUpdateRaftVoterResponse()
-	resp.ErrorCode, resp.CurrentLeader.LeaderID, resp.CurrentLeader.LeaderEpoch = int16(code(err)), status.LeaderID, status.LeaderEpoch
+	resp.ErrorCode, resp.CurrentLeader.LeaderID, resp.CurrentLeader.LeaderEpoch = r.errorCode(err), status.LeaderID, status.LeaderEpoch
 	return resp, nil //nolint:nilerr // the error is in the response
 }

@@ -31,11 +31,11 @@ type sender struct {
 }
 
 func newSender(x *fixture, req kmsg.Request) *sender {
-	s := &sender{x: x, body: req.AppendTo(nil), handle: find(req.Key()).Handle}
+	s := &sender{x: x, body: req.AppendTo(nil), handle: observing(find(req.Key()).Handle)}
 	s.buffer = make([]byte, len(s.body))
 	s.request = Request{
 		Header:   protocol.RequestHeader{Key: req.Key(), Version: req.GetVersion(), ClientID: x.clientID},
-		Listener: x.listener, Principal: Anonymous, Session: x.session,
+		Listener: x.listener, Principal: Anonymous, Session: x.session, Received: time.Now(),
 	}
 	return s
 }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/activity"
 	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/group"
@@ -53,6 +55,7 @@ type fixture struct {
 	producer   atomic.Int64
 	session    *Session
 	clientID   string
+	principal  string
 	listener   string
 }
 
@@ -127,6 +130,7 @@ func (x *fixture) start(cfg *config.Broker) {
 	replicas = replica.NewManager(replica.Options{NodeID: cfg.NodeID, Storage: store, Durability: cfg.Ottla.Durability, TopicConfig: topicConfig, Log: log})
 	begin := time.Now()
 	image := func() *metadata.Image { return x.controller.Image() }
+	x.h.Activity, x.h.Metrics = activity.New(4<<20, time.Now, x.h.Log), new(metrics.Metrics)
 	x.h.Writes = &service.WriteCheck{NodeID: cfg.NodeID, Image: image, Replicas: replicas, Codecs: codecs}
 	x.h.Shares = share.NewManager(share.Options{
 		Host: service.Host{
@@ -138,7 +142,7 @@ func (x *fixture) start(cfg *config.Broker) {
 	})
 	x.h.Groups = group.NewCoordinator(group.Options{
 		NodeID: cfg.NodeID, Replicas: replicas, Config: x.config.Load, Now: time.Now, Elapsed: func() time.Duration { return time.Since(begin) },
-		Random: rand.New(rand.NewPCG(5, 6)), Codecs: codecs, Log: log, Code: CoordinatorCode, Shares: x.h.Shares.Persister,
+		Random: rand.New(rand.NewPCG(5, 6)), Codecs: codecs, Log: log, Code: CoordinatorCode, Shares: x.h.Shares.Persister, Activity: x.h.Activity,
 	})
 	x.controller = controller.New(controller.Options{NodeID: cfg.NodeID, ClusterID: clusterID, Config: cfg, Rand: rand.New(rand.NewPCG(1, 2)), Elapsed: func() time.Duration { return time.Since(begin) }, Log: log})
 	x.h.Transactions = txn.NewCoordinator(txn.Options{
@@ -237,7 +241,7 @@ type flight struct {
 func (x *fixture) request(req kmsg.Request) *Request {
 	return &Request{
 		Header: protocol.RequestHeader{Key: req.Key(), Version: req.GetVersion(), CorrelationID: 7, ClientID: x.clientID},
-		Body:   req.AppendTo(nil), Listener: x.listener, Principal: Anonymous, Received: time.Now(), Session: x.session,
+		Body:   req.AppendTo(nil), Listener: x.listener, Principal: cmp.Or(x.principal, Anonymous), Received: time.Now(), Session: x.session,
 	}
 }
 
@@ -255,7 +259,7 @@ func (x *fixture) begin(ctx context.Context, req kmsg.Request) (*flight, error) 
 		}
 	}
 	r.Consumed = spoil
-	reply, err := e.Handle(x.h, ctx, r)
+	reply, err := observing(e.Handle)(x.h, ctx, r)
 	spoil()
 	return &flight{x, req, reply}, err
 }

@@ -58,9 +58,17 @@ func forwarding(local Handle) Handle {
 			return Refuse(r, failed)
 		case answer != nil:
 			r.muteFor(answer)
+			r.noteAnswer(answer)
 			return verbatim(answer), nil
 		}
 		return reply, err
+	}
+}
+
+// noteAnswer decodes the controller's response for Observed. The client gets its bytes in any case.
+func (r *Request) noteAnswer(answer []byte) {
+	if resp := r.decoded.ResponseKind(); resp.ReadFrom(answer) == nil {
+		r.response = resp
 	}
 }
 
@@ -119,6 +127,7 @@ func (h *Handler) forward(ctx context.Context, r *Request, body []byte, local fu
 	if err != nil {
 		return nil, err
 	}
+	r.decoded = req
 	timeout := h.Static.Network.RequestTimeout
 	if timed, ok := req.(kmsg.TimeoutRequest); ok && timed.Timeout() > 0 {
 		timeout = min(timeout, time.Duration(timed.Timeout())*time.Millisecond)

@@ -18,12 +18,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/acl"
+	"ottla/internal/activity"
 	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/facts"
 	"ottla/internal/group"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
+	"ottla/internal/metrics"
 	"ottla/internal/mirror/link"
 	"ottla/internal/quota"
 	"ottla/internal/raft"
@@ -76,6 +78,8 @@ type Handler struct {
 	// LagHistory returns the history of a group that this node coordinates, with only the topics that visible accepts.
 	// It may be nil, and so may its result.
 	LagHistory func(group string, visible func(topic string) bool) *facts.LagHistory
+	// TotalLag returns the history of all those groups together. It may be nil.
+	TotalLag func() facts.LagSeries
 	// BucketCommand is nil without a bucket.
 	BucketCommand func(context.Context, health.BucketCommand) error
 	// Mirrors describes this broker's part in the mirrors. MirrorCommand carries out a command of 'ottla mirror'.
@@ -98,6 +102,9 @@ type Handler struct {
 	Quotas *quota.Manager
 	// Telemetry receives the metrics of clients. It is set with Quotas.
 	Telemetry *telemetry.Receiver
+	// Activity keeps what clients do, and Metrics counts error codes. Both may be nil.
+	Activity *activity.Store
+	Metrics  *metrics.Metrics
 	// Sessions are the fetch sessions.
 	Sessions *FetchSessions
 	// Followers is what the fetch sessions of other brokers share.

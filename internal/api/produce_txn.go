@@ -77,10 +77,11 @@ func (c *produceCall) appendHeld(ctx context.Context, r *Request) {
 			err = c.unverified(codes(tp.Topic, tp.Partition))
 		}
 		if err == nil {
-			err = c.write(result, b.partition, b.batch, b.check, b.at)
+			err = c.write(r, result, b.partition, b.batch, b.check, b.at)
 		}
 		if err != nil {
 			c.fail(topic, result, err)
+			c.h.refusedRecords(r, b.partition.TopicPartition().Topic, err)
 			continue
 		}
 		b.partition.Log().NoteClient(producer.ID, r.client())
@@ -96,6 +97,9 @@ func (r *Request) client() string {
 	return r.Session.client
 }
 
+// transactionTooLarge is what POLICY_VIOLATION means if it comes from a transaction coordinator.
+const transactionTooLarge = "The transaction has more topics or partitions than its coordinator can store. Use several smaller transactions."
+
 var errMixedProducers = protocol.Errorf(protocol.InvalidProducerIDMapping, "Transactional records contained more than one producer ID")
 
 // unverified translates the coordinator's answer to an error that the client's version knows.
@@ -103,6 +107,8 @@ func (c *produceCall) unverified(code protocol.Code) error {
 	switch {
 	case code == protocol.None:
 		return nil
+	case code == protocol.PolicyViolation:
+		return protocol.Errorf(code, transactionTooLarge)
 	case code == protocol.TransactionAbortable && c.version < 11:
 		return protocol.Errorf(protocol.InvalidTxnState, "Partition was not added to the transaction")
 	case code == protocol.CoordinatorNotAvailable, code == protocol.ConcurrentTransactions && !c.addsPartitions():

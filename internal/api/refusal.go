@@ -18,6 +18,7 @@ func Refuse(r *Request, reason error) (Reply, error) {
 	if err != nil {
 		return Reply{}, reason
 	}
+	r.noteCause(reason)
 	return respond(r, refusal(r.Meter, req, reason)), r.Meter.Err()
 }
 
@@ -72,6 +73,7 @@ func refusal(m *meter.Meter, req kmsg.Request, reason error) kmsg.Response {
 func decided[R kmsg.Request](ctx context.Context, r *Request, req R, decide func(context.Context, R) (kmsg.Response, error)) kmsg.Response {
 	resp, err := decide(ctx, req)
 	if err != nil {
+		r.noteCause(err)
 		return refusal(r.Meter, req, err)
 	}
 	return resp

@@ -75,6 +75,7 @@ type Source interface {
 // respond returns a reply that sends message in the request's version.
 func respond(r *Request, message kmsg.Response) Reply {
 	message.SetVersion(r.Header.Version)
+	r.response = message
 	return encoded(message)
 }
 

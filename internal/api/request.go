@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/acl"
+	"ottla/internal/activity"
 	"ottla/internal/meter"
 	"ottla/internal/protocol"
 	"ottla/internal/quota"
@@ -53,6 +54,13 @@ type Request struct {
 
 	forwarded bool    // it came in an Envelope
 	checks    []check // the checks of Rights that have not run yet
+
+	// The rest is for Observed. decoded and response are nil for an API that is parsed by hand.
+	decoded           kmsg.Request
+	response          kmsg.Response
+	unexpected        error // the cause of an UNKNOWN_SERVER_ERROR
+	refusals, denials uint8 // how many have been recorded
+	topicsByID        bool  // of Metadata
 }
 
 // privateTag returns a tagged field of the request that protocol.Decode has dropped. It finds the
@@ -113,6 +121,9 @@ type Session struct {
 	// client caches the result of Request.client.
 	client  string
 	refused refusedBatches
+	// Observed maintains sender and activity.
+	sender   sending
+	activity activity.Conn
 
 	follower *followerFetch // nil until a follower fetches
 }

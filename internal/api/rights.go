@@ -110,7 +110,11 @@ func (h *Handler) allows(r *Request, op acl.Operation, t acl.ResourceType, name 
 	}
 	// Whoever may use all transactional ids could otherwise commit half a delivery.
 	reserved := t == acl.TransactionalID && op == acl.Write && strings.HasPrefix(name, config.DelayTransactionalIDs)
-	return !reserved && h.Authorizer.Authorize(r.caller(), op, t, name)
+	allowed := !reserved && h.Authorizer.Authorize(r.caller(), op, t, name)
+	if !allowed {
+		h.denied(r, op, t, name)
+	}
+	return allowed
 }
 
 // allowsRecords is allows for the topics of Produce and Fetch. Only the connection's
@@ -120,7 +124,11 @@ func (h *Handler) allowsRecords(r *Request, op acl.Operation, topic string) bool
 		return true
 	}
 	caller := r.caller()
-	return h.Authorizer.AuthorizeWith(&r.Session.decided, &caller, op, acl.Topic, topic)
+	allowed := h.Authorizer.AuthorizeWith(&r.Session.decided, &caller, op, acl.Topic, topic)
+	if !allowed {
+		h.denied(r, op, acl.Topic, topic)
+	}
+	return allowed
 }
 
 // probes is allows without the audit log, for filtering a list.

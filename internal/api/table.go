@@ -246,6 +246,7 @@ func whole[R kmsg.Request](kind Kind, handle answer[R]) Handle {
 		if !ok {
 			return Reply{}, fmt.Errorf("api %d decodes to %T", r.Header.Key, decoded)
 		}
+		r.decoded = decoded
 		response, err := authorized(ctx, h, r, request, handle)
 		if err == nil {
 			err = r.Meter.Err()

@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/activity"
 	"ottla/internal/api"
 	"ottla/internal/backup"
 	"ottla/internal/budgets"
@@ -88,6 +89,7 @@ type Node struct {
 	stopChecks stopChecks
 	reported   reported
 	budgets    *budgets.Monitor
+	activity   *activity.Store
 	wasFull    sync.Map // of dirs; see staysFull
 	// sessionEnd is the Env.Elapsed before which the controller keeps the session of this broker.
 	// controllerOffset is the controller's metadata offset at the last heartbeat.

@@ -16,7 +16,7 @@ func (n *Node) Budgets() *budgets.Monitor { return n.budgets }
 
 // watchBudgets lists the owners of budgets. Package node adds records over HTTP.
 func (n *Node) watchBudgets() {
-	n.budgets.Watch(n.server.Budgets, n.partitionBudget, monitoring.ScrapeBudget(&n.metrics, n.static.Ottla.MemoryMax))
+	n.budgets.Watch(n.server.Budgets, n.activity.Budgets, n.partitionBudget, monitoring.ScrapeBudget(&n.metrics, n.static.Ottla.MemoryMax))
 	if n.static.BrokerRole {
 		n.budgets.Watch(n.groups.Budgets, n.transactions.Budgets, n.shares.Budgets, n.handler.Sessions.Budgets, n.producerBudget, n.bufferBudget)
 	}

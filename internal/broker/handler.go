@@ -18,7 +18,7 @@ func (n *Node) initControllerHandler() {
 		Static: n.static, Config: n.config.Load, Now: n.env.Now, Log: n.env.Log, LogLevel: n.env.LogLevel,
 		Controller: n.controller, Cluster: n.link, Transport: n.transport, Services: n.router,
 		Authorizer: n.security.Authorizer, Identify: n.security.Identify, CheckSecurity: n.security.Check, Quotas: n.quotas,
-		AskBroker: n.brokers.Request, Clock: n.tellClock, WorkDir: n.env.WorkDir,
+		AskBroker: n.brokers.Request, Clock: n.tellClock, WorkDir: n.env.WorkDir, Activity: n.activity, Metrics: &n.metrics,
 		Telemetry: telemetry.New(n.static.TelemetryMaxBytes, n.codecs, n.env.Elapsed, n.env.random("telemetry")),
 	}
 }
@@ -31,7 +31,7 @@ func (n *Node) initBrokerHandler() {
 	h.Groups, h.Transactions, h.Shares, h.ProducerID = n.groups, n.transactions, n.shares, n.producerIDs.Next
 	h.Status, h.Delays = n.describeHealth, n.describeDelays
 	h.AskControllers = n.askControllers
-	h.LagHistory = n.lags.Of
+	h.LagHistory, h.TotalLag = n.lags.Of, n.lags.Total
 	h.Mirrors, h.MirrorCommand, h.OfferCut = n.mirrors.Answer, n.mirrors.Do, n.mirrors.Offer
 	if n.backup != nil {
 		h.BucketCommand = n.backup.Do

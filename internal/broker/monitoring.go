@@ -166,7 +166,7 @@ func (n *Node) exposeMetrics() {
 		DiskIO: n.diskIO, Groups: n.groupMetrics, Shares: n.shareMetrics, FirstRecord: monitoring.Logs{Host: &n.host}.FirstRecord,
 		Now: n.env.Now, PartitionsMax: int(n.static.Ottla.MetricsPartitionsMax),
 		MemoryMax: n.static.Ottla.MemoryMax, SuppressedLines: n.logs.Suppressed, Transactions: n.transactions.Metrics,
-		Balance: n.balancing.balancer.Status, Delays: n.delays, Mirrors: n.mirrors,
+		Balance: n.balancing.balancer.Status, Delays: n.delays, Mirrors: n.mirrors, Rebalances: n.groups.Rebalances(),
 	})
 }
 

@@ -40,7 +40,7 @@ func (n *Node) openServices(context.Context) error {
 	n.host = service.Host{
 		Router: n.router, ClusterID: n.clusterID, Replicas: n.replicas, Config: n.config.Load,
 		Now: n.wall.Now, Elapsed: n.clock.Elapsed, Expiry: n.expiry, Codecs: n.codecs, Log: n.env.Log,
-		Request: n.brokers.Request, CreateInternalTopic: n.createInternalTopic,
+		Request: n.brokers.Request, CreateInternalTopic: n.createInternalTopic, Activity: n.activity,
 		Writes: &service.WriteCheck{
 			NodeID: n.static.NodeID, Image: n.controller.Image, Replicas: n.replicas, Codecs: n.codecs,
 			Authorizer: n.security.Authorizer, Quotas: n.quotas, ValidateSchemas: n.validateSchemas,
@@ -80,7 +80,7 @@ func (n *Node) listGroups(ctx context.Context, req *kmsg.ListGroupsRequest) *kms
 
 func (n *Node) openShares() service.Service {
 	n.shares = share.NewManager(share.Options{
-		Host: n.host, Code: api.CoordinatorCode, CreateTopics: n.handler.CreateTopics, Outdated: n.outdated,
+		Host: n.host, Code: api.LoggedCoordinatorCode(n.env.Log, share.Topic), CreateTopics: n.handler.CreateTopics, Outdated: n.outdated,
 		ListGroups: n.listGroups,
 	})
 	return n.shares
@@ -89,7 +89,8 @@ func (n *Node) openShares() service.Service {
 func (n *Node) openGroups() service.Service {
 	n.groups = group.NewCoordinator(group.Options{
 		NodeID: n.static.NodeID, Replicas: n.replicas, Config: n.config.Load, Now: n.wall.Now, Expiry: n.expiry, Elapsed: n.clock.Elapsed,
-		Random: n.env.random("groups"), Codecs: n.codecs, Log: n.env.Log, Code: api.CoordinatorCode, Shares: n.shares.Persister,
+		Random: n.env.random("groups"), Codecs: n.codecs, Log: n.env.Log, Shares: n.shares.Persister,
+		Code: api.LoggedCoordinatorCode(n.env.Log, group.Topic), Activity: n.activity,
 	})
 	return n.groups
 }
@@ -106,7 +107,8 @@ func (n *Node) openTransactions() service.Service {
 		ProducerID: n.producerIDs.Next, RunsKafka: n.runsKafka,
 		Ask: n.brokers.Request, SendMarkers: n.markers.Request,
 		WriteGroupMarker: n.groups.WriteMarker, GroupTopic: group.Topic, MarkerCode: api.MarkerCode,
-		Code: api.CoordinatorCode, Now: n.wall.Now, Expiry: n.expiry, Elapsed: n.clock.Elapsed, Codecs: n.codecs, Log: n.env.Log,
+		Code: api.LoggedCoordinatorCode(n.env.Log, txn.Topic),
+		Now:  n.wall.Now, Expiry: n.expiry, Elapsed: n.clock.Elapsed, Codecs: n.codecs, Log: n.env.Log,
 	})
 	return n.transactions
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/activity"
 	"ottla/internal/api"
 	"ottla/internal/backup"
 	"ottla/internal/budgets"
@@ -79,6 +80,7 @@ func newNode(cfg *config.Broker, env Env) *Node {
 	n.wall = wallclock.New(wallclock.Options{Now: env.Now, Elapsed: env.Elapsed, Suspended: env.Suspended, MaxSkew: cfg.Ottla.ClockSkewMax})
 	n.stop, n.stopHeartbeats = func() {}, func() {}
 	n.budgets = budgets.NewMonitor(cfg.NodeID, cfg.Ottla.MemoryMax, env.Elapsed)
+	n.activity = activity.New(config.MemoryActivity.Of(cfg.Ottla.MemoryMax), env.Now, env.Log)
 	n.warnOfUnused()
 	return n
 }
@@ -127,6 +129,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	n.background.Go(func() { n.watchKeytabs(running) })
 	n.background.Go(func() { n.checkNamespace(running) })
 	n.background.Go(func() { n.sampleLags(running) })
+	n.background.Go(func() { n.watchRetention(running) })
 	n.startBalancing(running)
 	n.background.Go(func() { n.replication.SettleOldCopies(running, n.replicas) })
 	n.background.Go(func() { n.reconcileVoter(running) })
@@ -139,7 +142,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 // listen binds the listeners. The handlers get what they need before Serve.
 func (n *Node) listen(context.Context) (err error) {
 	n.quotas = quota.New(n.config.Load, n.env.Elapsed)
-	table := api.WithUnstable(api.Throttled(api.Served(n.handlerReady, n.current)), n.static.UnstableAPIs)
+	table := api.Observed(api.WithUnstable(api.Throttled(api.Served(n.handlerReady, n.current)), n.static.UnstableAPIs))
 	n.server, err = server.New(server.Options{
 		Config: n.static, Handler: &n.handler, Security: n.security, Table: table, Quotas: n.quotas,
 		Listen: n.env.Listen, Resolve: n.env.Resolve, Now: n.env.Now, Log: n.env.Log, Metrics: &n.metrics,

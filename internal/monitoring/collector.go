@@ -11,6 +11,7 @@ import (
 	"ottla/internal/controller"
 	"ottla/internal/delay"
 	"ottla/internal/facts"
+	"ottla/internal/group"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
@@ -48,6 +49,8 @@ type Node struct {
 	// DiskIO returns the bytes that the process read from and wrote to disk. They are
 	// unknown if it returns false or is nil.
 	DiskIO func() (read, written int64, known bool)
+	// Rebalances may be nil.
+	Rebalances *group.Rebalances
 	// Groups returns the groups that the node coordinates, and the number omitted.
 	Groups func() (list []Group, omitted int)
 	// Shares are the metrics of share groups. It may be nil.
@@ -205,6 +208,9 @@ func (c *Collector) collect(out output) {
 	if n.Groups != nil {
 		c.groups(&s)
 	}
+	if n.Rebalances != nil {
+		s.rebalances()
+	}
 	if n.Quotas != nil {
 		s.quotas()
 	}
@@ -349,7 +355,13 @@ func (s *scrape) requests() {
 		name := protocol.APIName(key)
 		shot := a.Total.Snapshot()
 		s.counter("kafka_network_requestmetrics_requests_total", "Requests that were answered.", int64(shot.Count), "request", name)
-		s.counter("kafka_network_requestmetrics_errors_total", "Requests that closed their connection.", a.Refused.Load(), "request", name)
+		const errorsHelp = "Error codes in responses, other than NONE. The series without an error counts the requests that closed their connection."
+		s.counter("kafka_network_requestmetrics_errors_total", errorsHelp, a.Refused.Load(), "request", name)
+		a.EachError(func(code int16, count int64) {
+			if c := protocol.Code(code); c.Known() {
+				s.counter("kafka_network_requestmetrics_errors_total", errorsHelp, count, "error", c.Name(), "request", name)
+			}
+		})
 		for _, q := range quantiles {
 			s.gauge("kafka_network_requestmetrics_totaltimems", "Milliseconds from a request to its response, since the start of the node.",
 				float64(shot.Quantile(q.of))/float64(time.Millisecond), "quantile", q.label, "request", name)

@@ -51,7 +51,7 @@ func ParseProduceRequest(version int16, body []byte, into *ProduceRequest) error
 	switch {
 	case p.left < 0:
 		into.Reset()
-		return fmt.Errorf("%w: Produce with too many empty partitions in %d bytes", ErrMalformed, len(body))
+		return fmt.Errorf("%w: Produce with too many empty partitions in %d bytes; leave out the partitions without records", ErrMalformed, len(body))
 	case p.bad:
 		into.Reset()
 		return fmt.Errorf("%w: body of Produce version %d", ErrMalformed, version)

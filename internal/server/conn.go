@@ -459,6 +459,19 @@ func (c *conn) close(reason error) {
 	}
 	c.listener.limits.give(c.permit)
 	c.report(c.reason)
+	c.noteFault(c.reason)
+	c.session.Close()
+}
+
+// noteFault adds a fault to the list of clients. It leaves out peers that have not sent the header of a request.
+func (c *conn) noteFault(reason error) {
+	var f *fault
+	if errors.As(reason, &f) && c.header != (protocol.RequestHeader{}) {
+		c.server.options.Handler.Rejected(&api.Request{
+			Header: c.header, Listener: c.listener.config.Name, Principal: cmp.Or(c.session.ActingAs, c.principal),
+			Received: c.server.options.Now(), Session: &c.session,
+		}, f.reason)
+	}
 }
 
 // report logs one line for a connection that closed because of a fault.
@@ -489,7 +502,7 @@ func (c *conn) report(reason error) {
 	if f != nil && f.stack != nil {
 		attrs = append(attrs, "stack", logging.Trace(f.stack))
 	}
-	log.Log(context.WithoutCancel(c.server.ctx), level, "connection closed", attrs...)
+	log.Log(logging.CausedBy(c.peer.Addr().String(), ""), level, "connection closed", attrs...)
 }
 
 // ended converts a read error to the reason for closing the connection.

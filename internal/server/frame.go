@@ -118,6 +118,7 @@ func (c *conn) inspect(size int) (*api.Endpoint, error) {
 	case e == nil || e.Listeners&c.listener.kind == 0:
 		return nil, violation("api key %d version %d is not served here", key, version)
 	case !e.Serves(version) && key != apiVersions:
+		_, _ = c.header.Parse(c.unread()[4:]) // only to name the client, if its id has arrived
 		return nil, violation("api key %d (%s) version %d is not served", key, e.Name, version)
 	}
 	limit := int(e.MaxFrame)
@@ -131,7 +132,7 @@ func (c *conn) inspect(size int) (*api.Endpoint, error) {
 		limit = min(limit, int(c.maxLoginBytes()))
 	}
 	if size > limit {
-		return nil, violation("a %s request of %d bytes, at most %d are taken", e.Name, size, limit)
+		return nil, violation("a %s request of %d bytes, at most %d are taken; send several smaller requests", e.Name, size, limit)
 	}
 	return e, nil
 }
