@@ -267,6 +267,18 @@ func TestEventsOfFencedProducer(t *testing.T) {
 	})
 }
 
+func TestEventOfTimedOutTransaction(t *testing.T) {
+	withNode(t, nil, func(t *testing.T, x *fixture) {
+		x.topic("a", 1)
+		p := x.initTransactions("id")
+		ask[*kmsg.AddPartitionsToTxnResponse](x, 3, &kmsg.AddPartitionsToTxnRequest{
+			TransactionalID: "id", ProducerID: p.ProducerID, Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "a", Partitions: []int32{0}}},
+		})
+		advanceClock(time.Minute)
+		x.wantEvents(activity.Transaction("id"), "producer_started test", "transaction_timed_out")
+	})
+}
+
 func TestUnknownServerErrorIsLogged(t *testing.T) {
 	withNode(t, nil, func(t *testing.T, x *fixture) {
 		var lines bytes.Buffer

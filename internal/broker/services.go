@@ -107,8 +107,8 @@ func (n *Node) openTransactions() service.Service {
 		ProducerID: n.producerIDs.Next, RunsKafka: n.runsKafka,
 		Ask: n.brokers.Request, SendMarkers: n.markers.Request,
 		WriteGroupMarker: n.groups.WriteMarker, GroupTopic: group.Topic, MarkerCode: api.MarkerCode,
-		Code: api.LoggedCoordinatorCode(n.env.Log, txn.Topic),
-		Now:  n.wall.Now, Expiry: n.expiry, Elapsed: n.clock.Elapsed, Codecs: n.codecs, Log: n.env.Log,
+		Code: api.LoggedCoordinatorCode(n.env.Log, txn.Topic), Activity: n.activity,
+		Now: n.wall.Now, Expiry: n.expiry, Elapsed: n.clock.Elapsed, Codecs: n.codecs, Log: n.env.Log,
 	})
 	return n.transactions
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/activity"
 	"ottla/internal/config"
 	"ottla/internal/coordinator"
 	"ottla/internal/metadata"
@@ -48,6 +49,8 @@ type Options struct {
 	Expiry func() (nowMs int64, configsKnown bool)
 	Codecs *record.Codecs
 	Log    *slog.Logger
+	// Activity gets the events of transactional ids. It may be nil.
+	Activity *activity.Store
 }
 
 // Coordinator runs a Machine for each partition of Topic that this node leads. Any goroutine may

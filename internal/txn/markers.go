@@ -40,6 +40,7 @@ func (c *Coordinator) finish(ctx context.Context, shard coordinator.Shard[*Machi
 	}
 	if w.timedOut {
 		c.totals.timedOut.Add(1)
+		c.recordTimeout(w.id, w.TimeoutMillis)
 		c.options.Log.Info("a transaction timed out and is aborted", "transactional_id", w.id, "timeout_ms", w.TimeoutMillis)
 	}
 	if w.torn {
