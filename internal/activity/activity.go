@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/budgets"
@@ -23,6 +24,7 @@ type Store struct {
 	since   time.Time
 	events  events
 	clients clients
+	conns   atomic.Int64 // the last Conn.id
 }
 
 // New returns a store that keeps at most limit bytes. now is the wall clock.

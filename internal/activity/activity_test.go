@@ -171,6 +171,18 @@ func TestRepeats(t *testing.T) {
 	}
 }
 
+func TestSkipNeedsTheSameConnection(t *testing.T) {
+	r := newRig()
+	late, other := r.connect("u", "reader"), r.connect("u", "reader")
+	late.Read(Read{Topic: "t", Offset: 10, OutOfRange: true})
+	other.Read(Read{Topic: "t", Offset: 70})
+	late.Read(Read{Topic: "t", Offset: 100})
+	late.Read(Read{Topic: "t", Offset: 110})
+	if events := r.Events(Topic("t")); len(events) != 1 || events[0].Offsets != (facts.Offsets{Topic: "t", From: 10, To: 100}) {
+		t.Errorf("the events are %+v", events)
+	}
+}
+
 func TestNoisyClientLeavesOtherEvents(t *testing.T) {
 	quiet := facts.Event{Kind: facts.MemberLeft, Client: who("u", "quiet"), Member: "quiet"}
 	for name, noise := range map[string]func(i int) facts.Event{

@@ -18,7 +18,7 @@ const (
 	// Memory in bytes, without text. The first two include a map with its first entries.
 	perClient   = 1152
 	perTopic    = 448
-	perPosition = 112
+	perPosition = 128
 	perRefusal  = 128 + maxDetail
 )
 

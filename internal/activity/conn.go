@@ -11,6 +11,7 @@ import (
 type Conn struct {
 	store  *Store
 	client *client
+	id     int64
 	// now is the arrival of the current request.
 	now instant
 	// joined, counted and polled are the last times of Identify, of count, and of a true result of WantsIdle.
@@ -35,7 +36,7 @@ func (c *Conn) Identify(s *Store, who facts.Client, now time.Time) {
 		c.Close()
 		c.now = instantOf(now)
 		c.client = s.clients.join(cleanClient(who), c.now, c.store == nil)
-		c.store, c.joined = s, c.now
+		c.store, c.joined, c.id = s, c.now, s.conns.Add(1)
 	}
 }
 

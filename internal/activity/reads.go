@@ -27,8 +27,9 @@ type position struct {
 	repeats, repeated int64
 	// served is the last offset at which the client got records, or NoOffset.
 	served int64
-	// outOfRange is true if the fetch at offset has failed.
-	outOfRange bool
+	// missed is an offset that was out of range for the connection missedBy, unless that is 0. Other connections
+	// of the client may belong to other consumers.
+	missed, missedBy int64
 }
 
 // WantsIdle reports whether the caller should also pass the partitions without news to Read. That is so once
@@ -46,7 +47,7 @@ func (c *Conn) Read(r Read) {
 	if c.client == nil {
 		return
 	}
-	if from, jumped := c.client.read(&r, c.now); jumped {
+	if from, jumped := c.client.read(&r, c.id, c.now); jumped {
 		c.store.Record(Topic(r.Topic), facts.Event{
 			Kind: facts.OffsetsSkipped, Client: c.client.who, Detail: "the client's auto.offset.reset chooses the new offset",
 			Offsets: facts.Offsets{Topic: r.Topic, Partition: r.Partition, From: from, To: r.Offset},
@@ -54,7 +55,7 @@ func (c *Conn) Read(r Read) {
 	}
 }
 
-func (c *client) read(r *Read, now instant) (from int64, jumped bool) {
+func (c *client) read(r *Read, conn int64, now instant) (from int64, jumped bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	u := c.use(useKey{r.Topic, true}, now)
@@ -74,15 +75,19 @@ func (c *client) read(r *Read, now instant) (from int64, jumped bool) {
 		p = &position{first: r.Offset, served: NoOffset}
 		u.positions[r.Partition] = p
 	}
-	from, jumped = p.offset, p.outOfRange && !r.OutOfRange && r.Offset != p.offset
 	p.move(r, now)
-	return from, jumped
+	if r.OutOfRange {
+		p.missed, p.missedBy = r.Offset, conn
+	} else if p.missedBy == conn {
+		p.missedBy, jumped = 0, r.Offset != p.missed
+	}
+	return p.missed, jumped
 }
 
 // move compares only fetches that got records. A consumer that seeks back to a record still fetches ahead in
 // between, and one that waits at the end of the log repeats its offset without being stuck.
 func (p *position) move(r *Read, now instant) {
-	p.offset, p.last, p.outOfRange = r.Offset, now, r.OutOfRange
+	p.offset, p.last = r.Offset, now
 	if r.Bytes == 0 {
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -422,8 +423,11 @@ func (c *fetchCall) observe(r *Request) {
 			continue
 		}
 		topic, result := cmp.Or(f.want.topic, f.want.known), code(f.err)
+		c.h.countError(kmsg.Fetch, result)
+		if f.want.offset == math.MaxInt64 { // a mirror's probe, which is meant to fail
+			continue
+		}
 		if f.err != nil {
-			c.h.countError(kmsg.Fetch, result)
 			c.h.refusedRecords(r, topic, f.err)
 		}
 		if f.err == nil || result == protocol.OffsetOutOfRange {

@@ -27,8 +27,8 @@ const (
 //   - the topics, groups and transactional ids that it may describe, without the events that name another topic,
 //   - the clients and denials of its own user, or of all users with Describe on the cluster.
 //
-// Without that right it sees less of other users' clients: not the text of their refusals, which may quote their
-// records, and not their addresses, except those of a group's members, which DescribeGroups shows too.
+// Without that right it sees less of other users' clients: not the text of their refusals, which may name other
+// resources, and not their addresses, except those of a group's members, which DescribeGroups shows too.
 type viewer struct {
 	h        *Handler
 	r        *Request

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net/netip"
 	"slices"
 	"strings"
@@ -18,6 +19,7 @@ import (
 	"ottla/internal/activity"
 	"ottla/internal/facts"
 	"ottla/internal/protocol"
+	"ottla/internal/record"
 	"ottla/internal/storage"
 )
 
@@ -190,7 +192,10 @@ func TestEventsOfGroupsWithEpochs(t *testing.T) {
 		if e, n := events[5], x.h.Groups.Rebalances().Consumer.Load(); e.Client.User != Anonymous || e.PollIntervalMs != 60_000 || n != 6 {
 			t.Errorf("%d rebalances, the last: %+v", n, e)
 		}
-		x.wantEvents(activity.Group("q"), "member_joined test rebalance", "member_timed_out test rebalance")
+		ask[*kmsg.AlterShareGroupOffsetsResponse](x, 0, &kmsg.AlterShareGroupOffsetsRequest{
+			GroupID: "q", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{Topic: "a", Partitions: make([]kmsg.AlterShareGroupOffsetsRequestTopicPartition, 1)}},
+		})
+		x.wantEvents(activity.Group("q"), "member_joined test rebalance", "member_timed_out test rebalance", "offsets_reset test -1>0")
 	})
 }
 
@@ -238,7 +243,7 @@ func TestEventsOfTopic(t *testing.T) {
 		if e, found := p.Expired(); found {
 			t.Errorf("retention is blamed for DeleteRecords: %+v", e)
 		}
-		for _, offset := range []int64{1, 5} {
+		for _, offset := range []int64{1, 5, math.MaxInt64, 5} {
 			ask[*kmsg.FetchResponse](x, 12, fetchOf(12, fetchPart{topic: "a", offset: offset}))
 			advanceClock(time.Second)
 		}
@@ -277,6 +282,25 @@ func TestEventOfTimedOutTransaction(t *testing.T) {
 		advanceClock(time.Minute)
 		x.wantEvents(activity.Transaction("id"), "producer_started test", "transaction_timed_out")
 	})
+}
+
+func TestRefusalQuotesNoConfig(t *testing.T) {
+	withNode(t, nil, func(t *testing.T, x *fixture) {
+		x.topic("a", 1)
+		ask[*kmsg.AlterConfigsResponse](x, 2, &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "a", Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: new("secret")}},
+		}}})
+		if _, text := x.report(facts.Query{Clients: true}); !strings.Contains(text, "INVALID_CONFIG") || strings.Contains(text, "secret") {
+			t.Error(text)
+		}
+	})
+}
+
+func TestRefusalQuotesNoRecord(t *testing.T) {
+	err := &record.InvalidError{Kind: record.InvalidRecord, Records: []record.RecordError{{Message: `The value does not fit schema 1: "secret" is no number`}}}
+	if got := detailOf(err); got != "The value does not fit schema 1" {
+		t.Error(got)
+	}
 }
 
 func TestUnknownServerErrorIsLogged(t *testing.T) {

@@ -159,6 +159,10 @@ func (h *Handler) observeChanges(r *Request) {
 				h.record(r, activity.Group(g.Group), facts.Event{Kind: facts.GroupDeleted})
 			}
 		}
+	case *kmsg.AlterShareGroupOffsetsResponse:
+		if req, ok := r.decoded.(*kmsg.AlterShareGroupOffsetsRequest); ok && !hasErrors(resp) {
+			h.recordShareReset(r, req)
+		}
 	case *kmsg.InitProducerIDResponse:
 		// A producer that sends its id only raises its own epoch.
 		if req, ok := r.decoded.(*kmsg.InitProducerIDRequest); ok && resp.ErrorCode == 0 && req.TransactionalID != nil && req.ProducerID < 0 {
@@ -172,6 +176,21 @@ func (h *Handler) recordCreated(r *Request, kind facts.Kind, resp *kmsg.CreateTo
 	for _, t := range resp.Topics {
 		if t.ErrorCode == 0 {
 			h.record(r, activity.Topic(t.Topic), facts.Event{Kind: kind})
+		}
+	}
+}
+
+func hasErrors(resp kmsg.Response) (found bool) {
+	protocol.EachError(resp, func(protocol.Code, string) { found = true })
+	return found
+}
+
+// recordShareReset leaves out the former start offsets, which only the share coordinators know.
+func (h *Handler) recordShareReset(r *Request, req *kmsg.AlterShareGroupOffsetsRequest) {
+	for _, t := range req.Topics {
+		if len(t.Partitions) > 0 {
+			moved := facts.Offsets{Topic: t.Topic, Partition: t.Partitions[0].Partition, From: -1, To: t.Partitions[0].StartOffset, Partitions: len(t.Partitions)}
+			h.record(r, activity.Group(req.GroupID), facts.Event{Kind: facts.OffsetsReset, Offsets: moved})
 		}
 	}
 }

@@ -26,13 +26,16 @@ func isRoutine(c protocol.Code) bool {
 		protocol.MemberIDRequired, protocol.RebalanceInProgress, protocol.StaleMemberEpoch, protocol.GroupIDNotFound,
 		protocol.ConcurrentTransactions, protocol.UnstableOffsetCommit, protocol.TransactionalIDNotFound,
 		protocol.ShareSessionNotFound, protocol.InvalidShareSessionEpoch, protocol.UnknownSubscriptionID,
-		protocol.UnsupportedVersion, protocol.SecurityDisabled, protocol.ResourceNotFound, protocol.ElectionNotNeeded:
+		protocol.UnsupportedVersion, protocol.SecurityDisabled, protocol.IllegalSaslState, protocol.ResourceNotFound, protocol.ElectionNotNeeded:
 		return true
 	}
 	return false
 }
 
-const reportIt = "correct the request if the reason names a mistake in it; otherwise look for earlier errors in the node's log, and report them as a bug"
+const (
+	avoidFencing = "give each running producer its own transactional.id, and end transactions within transaction.timeout.ms"
+	reportIt     = "correct the request if the reason names a mistake in it; otherwise look for earlier errors in the node's log, and report them as a bug"
+)
 
 // remedies say what to do about an error.
 var remedies = map[protocol.Code]string{
@@ -45,7 +48,8 @@ var remedies = map[protocol.Code]string{
 	protocol.OffsetMetadataTooLarge:    "commit less metadata, or raise offset.metadata.max.bytes",
 	protocol.InvalidCommitOffsetSize:   "commit fewer partitions at once",
 	protocol.InvalidTransactionTimeout: "lower the producer's transaction.timeout.ms, or raise transaction.max.timeout.ms",
-	protocol.ProducerFenced:            "give each running producer its own transactional.id, and end transactions within transaction.timeout.ms",
+	protocol.ProducerFenced:            avoidFencing,
+	protocol.InvalidProducerEpoch:      avoidFencing,
 }
 
 // countError counts an error code of a response.
@@ -70,10 +74,11 @@ func (r *Request) noteCause(err error) {
 
 // observeErrors counts the errors of a response, and records the first that is a refusal.
 func (h *Handler) observeErrors(r *Request) {
+	key := kmsg.Key(r.Header.Key)
 	var refused protocol.Code
 	var detail string
 	protocol.EachError(r.response, func(c protocol.Code, message string) {
-		h.countError(kmsg.Key(r.Header.Key), c)
+		h.countError(key, c)
 		if refused == protocol.None && !isRoutine(c) || c == protocol.UnknownServerError {
 			refused, detail = c, message
 		}
@@ -81,14 +86,17 @@ func (h *Handler) observeErrors(r *Request) {
 	if refused == protocol.None {
 		return
 	}
-	if r.unexpected != nil {
+	switch {
+	case r.unexpected != nil:
 		detail = detailOf(r.unexpected)
-	} else if refused == protocol.PolicyViolation && kmsg.Key(r.Header.Key) == kmsg.AddPartitionsToTxn {
+	case key == kmsg.AlterConfigs, key == kmsg.IncrementalAlterConfigs:
+		detail = "" // the message may quote a password
+	case key == kmsg.AddPartitionsToTxn && refused == protocol.PolicyViolation:
 		detail = transactionTooLarge
 	}
 	refusal := r.refusal(refused, detail)
 	// The coordinator records why it refuses a join, which the response has no field for.
-	if kmsg.Key(r.Header.Key) != kmsg.JoinGroup || refused == protocol.InvalidGroupID {
+	if key != kmsg.JoinGroup || refused == protocol.InvalidGroupID {
 		h.recordRefusal(r, resourceOf(r.decoded, refused), refused, refusal)
 	}
 }
@@ -151,11 +159,19 @@ func detailOf(err error) string {
 	var invalid *record.InvalidError
 	switch {
 	case errors.As(err, &invalid) && len(invalid.Records) > 0:
-		return invalid.Records[0].Message
+		return withoutContent(invalid.Records[0].Message)
 	case invalid != nil, errors.As(err, new(*protocol.Error)), code(err) == protocol.KafkaStorageError: // the last names the node's files
 		return *message(err)
 	}
 	return strings.TrimPrefix(err.Error(), code(err).Name()+": ")
+}
+
+// withoutContent cuts off how a record differs from its schema. That may quote the record, which must not reach the log.
+func withoutContent(message string) string {
+	if summary, _, _ := strings.Cut(message, ": "); strings.Contains(summary, "does not fit schema") {
+		return summary
+	}
+	return message
 }
 
 // LoggedCoordinatorCode returns CoordinatorCode for the coordinator of an internal topic. The result also logs the cause
