@@ -57,6 +57,8 @@ type Progress struct {
 	// Moves counts the samples in which the offset had moved. MovedAt is the last one, in seconds since 1970.
 	Moves   int   `json:"moves"`
 	MovedAt int64 `json:"moved_at"`
+	// MovePause is the time between the last two moves.
+	MovePause time.Duration `json:"move_pause_ns"`
 	// KeptUp means that the last move reached the end that the sample before had seen.
 	KeptUp bool `json:"kept_up"`
 }
@@ -105,6 +107,9 @@ func (p Progress) followedBy(o GroupOffsets, now time.Time, elapsed time.Duratio
 	if o.Committed != p.Committed {
 		p.UsualWait = max(p.Waited, p.UsualWait-p.UsualWait/20)
 		p.Waited = 0
+		if p.Moves > 0 {
+			p.MovePause = now.Sub(time.Unix(p.MovedAt, 0))
+		}
 		p.Moves++
 		p.MovedAt = now.Unix()
 		p.KeptUp = p.End != Unknown && o.Committed >= p.End-1 // the last offset may be a transaction's marker

@@ -25,7 +25,7 @@ var forClients = []string{
 	"internal/protocol", "internal/config", "internal/record", "internal/pattern", "internal/acl", "internal/health", "internal/facts", "internal/metadata",
 	"internal/security", "internal/textfile", "internal/metrics", "internal/placement", "internal/xsync", "internal/delay/header",
 	"internal/mirror/link", "internal/mirror/advice", "internal/topicrule", "internal/budgets", "internal/former", "internal/timetext",
-	"internal/objstore", "internal/vfs",
+	"internal/objstore", "internal/vfs", "internal/diagnosis",
 }
 
 // row matches a line of the table of packages in ARCHITECTURE.md:

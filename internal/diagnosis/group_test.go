@@ -1,0 +1,234 @@
+package diagnosis
+
+import (
+	"testing"
+	"time"
+
+	"ottla/internal/facts"
+)
+
+// A healthy application must have no diagnosis at any sample.
+func TestHealthyGroups(t *testing.T) {
+	deployments := func(departure facts.Kind) func(*application) {
+		return func(a *application) {
+			a.join("rdkafka", "orders")
+			a.join("rdkafka", "orders")
+			for range 2 {
+				a.run(time.Minute, a.keepUp)
+				for range 2 {
+					a.join("rdkafka", "orders", "refunds")
+					a.run(40*time.Second, a.keepUp)
+					a.depart(0, departure, "")
+				}
+			}
+			a.run(10*time.Minute, a.keepUp)
+		}
+	}
+	checkpoints := func(a *application) {
+		for i := range 12 {
+			a.run(10*time.Minute, func() { a.write(20 + i) })
+			a.readAll()
+		}
+	}
+	for name, live := range map[string]func(*application){
+		"rolling deployments with one client id": deployments(facts.MemberLeft),
+		"rolling deployments without leaving":    deployments(facts.MemberTimedOut),
+		"a nightly batch job": func(a *application) {
+			for range 2 {
+				a.LastCommit, a.OffsetsExpire = a.Now, a.Now.Add(7*day)
+				a.run(day, func() { a.write(1) })
+				a.join("job")
+				a.run(time.Minute, a.idle)
+				a.run(20*time.Minute, func() { a.read(100) })
+				a.depart(0, facts.MemberLeft, "")
+			}
+		},
+		"a job that runs every minute": func(a *application) {
+			for range 10 {
+				a.join("job")
+				a.run(20*time.Second, a.keepUp)
+				a.depart(0, facts.MemberLeft, "")
+				a.run(40*time.Second, func() { a.write(20) })
+			}
+		},
+		"the first record after a long silence": func(a *application) {
+			a.join("one")
+			a.run(5*time.Hour, a.idle)
+			a.write(1)
+			a.run(30*time.Second, a.idle)
+		},
+		"the first record of a group that had nothing to commit": func(a *application) {
+			a.forgetOffsets()
+			a.join("one")
+			a.run(time.Hour, a.idle)
+			a.write(1)
+			a.run(30*time.Second, a.idle)
+		},
+		"a lag of one marker, and then a record": func(a *application) {
+			a.join("one")
+			a.run(time.Minute, a.keepUp)
+			a.readAll()
+			a.writeMarker()
+			a.run(5*time.Hour, a.idle)
+			a.write(1)
+			a.run(30*time.Second, a.idle)
+		},
+		"catching up from the start of the log, one partition at a time": func(a *application) {
+			a.writeAt(20_000, a.Now.Add(-7*day))
+			a.join("one")
+			a.run(30*time.Minute, func() { a.readIn(0, 110) })
+			a.run(30*time.Minute, func() { a.read(110) })
+		},
+		"a burst of writes": func(a *application) {
+			a.join("one")
+			a.run(5*time.Minute, a.keepUp)
+			a.write(10_000)
+			a.run(20*time.Minute, func() {
+				a.write(20)
+				a.read(200)
+			})
+		},
+		"Kafka Streams with exactly once and a standby": func(a *application) {
+			a.Streams = true
+			for _, thread := range []string{"one", "two", "three"} {
+				a.join(thread)
+			}
+			a.run(time.Hour, func() {
+				a.readAll()
+				a.writeMarker()
+				first := a.Partitions[0].End
+				a.write(5)
+				a.Topics[0].Open = map[int32]OpenTxn{0: {First: first, End: first + 5, LastWrite: a.Now}}
+			})
+		},
+		"commits at checkpoints, without members as in Flink": checkpoints,
+		"commits at checkpoints, by a member": func(a *application) {
+			a.join("one")
+			checkpoints(a)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := newApplication()
+			a.observe = func(r Result) {
+				if len(r.Diagnoses) > 0 {
+					t.Fatalf("after %v: %+v", a.Now.Sub(begin), r.Diagnoses)
+				}
+			}
+			live(a)
+		})
+	}
+}
+
+// Each case begins with the member "one", which has kept up for five minutes.
+func TestTroubledGroups(t *testing.T) {
+	comesAndGoes := func(times int, stay time.Duration, departure facts.Kind, reason string) func(*application) {
+		return func(a *application) {
+			for range times {
+				a.join("two")
+				a.run(stay, a.keepUp)
+				a.depart(1, departure, reason)
+				a.run(10*time.Second, a.keepUp)
+			}
+		}
+	}
+	reads := func(a *application, records int64) {
+		a.run(3*time.Minute, func() {
+			a.write(100)
+			a.read(records)
+		})
+	}
+	stop := func(a *application) {
+		a.depart(0, facts.MemberLeft, "")
+		a.run(50*time.Minute, a.idle)
+	}
+	for _, c := range []struct {
+		name, codes, text string
+		live              func(*application)
+	}{
+		{"slow polls in Java", "slow_poll", "ago, because it does not poll", comesAndGoes(1, time.Minute, facts.MemberLeft, "consumer poll timeout has expired.")},
+		{"slow polls in librdkafka", "slow_poll", "probably because it does not poll", func(a *application) {
+			a.port = 4000
+			comesAndGoes(1, 2*time.Hour, facts.MemberLeft, "")(a)
+			a.join("two")
+		}},
+		{"two restarts, each just after the poll interval", "", "", comesAndGoes(2, 310*time.Second, facts.MemberLeft, "")},
+		{"crashes", "rebalancing", "heartbeats", comesAndGoes(3, time.Minute, facts.MemberTimedOut, "")},
+		{"restarts", "rebalancing", "two has left it 3 times", comesAndGoes(3, time.Minute, facts.MemberLeft, "")},
+		{"restarts that have ended", "", "", func(a *application) {
+			comesAndGoes(3, time.Minute, facts.MemberLeft, "")(a)
+			a.run(5*time.Minute, a.keepUp)
+		}},
+		{"rejoins", "rebalancing", "The same members", func(a *application) {
+			a.readAll()
+			a.run(2*time.Minute, func() { a.event(facts.Event{Kind: facts.MemberRejoined, Rebalance: true}) })
+		}},
+		{"a record that always fails", "stuck", "[consume orders -p 1 -o 585 -n 1]", func(a *application) {
+			a.run(30*time.Second, a.idle)
+			a.fetches(facts.Position{Partition: 1, Repeats: 20, Repeated: 585, LastRepeat: a.Now})
+		}},
+		{"a consumer that hangs", "stuck", "has not moved for 12 minutes", func(a *application) { a.run(12*time.Minute, a.idle) }},
+		{"an open transaction", "open_transaction", "[txn describe import]", func(a *application) {
+			a.readIn(1, 20)
+			a.Topics[0].Open = map[int32]OpenTxn{0: {First: 580, End: 600, ID: "import", LastWrite: a.Now}}
+			a.run(10*time.Minute, a.idle)
+		}},
+		{"a slow consumer", "falling_behind", "reads 600 records a minute, and producers write 1200", func(a *application) { reads(a, 50) }},
+		{"a hot partition", "hot_partition falling_behind", "gets 90 %", func(a *application) {
+			a.Topics[0].Partitions = []facts.Partition{{RecordRate: 9, End: 600}, {Partition: 1, RecordRate: 1}}
+			reads(a, 50)
+		}},
+		{"catching up", "(catching_up)", "caught up in 7 minutes", func(a *application) {
+			a.write(6000)
+			reads(a, 200)
+		}},
+		{"no commits", "no_commits", "up to 1200 records", (*application).forgetOffsets},
+		{"a start at the end", "started_at_end", "auto.offset.reset", func(a *application) {
+			a.forgetOffsets()
+			a.fetches(facts.Position{First: 600, Offset: 600}, facts.Position{Partition: 1, First: 600, Offset: 600})
+		}},
+		{"too many members", "idle_members", "none to three", func(a *application) {
+			a.join("two")
+			a.join("three")
+			a.run(3*time.Minute, a.keepUp)
+		}},
+		{"two applications", "mixed_subscriptions", "mailer to mails", func(a *application) { a.join("mailer", "mails") }},
+		{"another assignor", "refused", "partition.assignment.strategy", func(a *application) {
+			a.event(facts.Event{Kind: facts.Refused, Request: "JoinGroup", Error: "INCONSISTENT_GROUP_PROTOCOL"})
+		}},
+		{"near retention.ms", "retention_near", "in 10 minutes", func(a *application) {
+			a.Partitions[0].Retention.Ms = time.Hour.Milliseconds()
+			stop(a)
+		}},
+		{"near retention.bytes", "retention_near", "90 % of retention.bytes", func(a *application) {
+			a.Partitions[0].Start, a.Partitions[0].Bytes, a.Partitions[0].Retention.Bytes = 580, 900, 1000
+			stop(a)
+		}},
+		{"deleted records", "records_missed", "10 records were deleted by operator", func(a *application) {
+			a.Partitions[0].Start = 590
+			a.Topics[0].Events = []facts.Event{{Kind: facts.RecordsDeleted, Client: facts.Client{ID: "operator"}, Offsets: facts.Offsets{To: 590}}}
+		}},
+		{"skipped records", "records_missed", "skipped 90 records", func(a *application) {
+			a.Topics[0].Events = []facts.Event{{Time: a.Now, Kind: facts.OffsetsSkipped, Client: facts.Client{ID: "one"}, Offsets: facts.Offsets{From: 10, To: 100}}}
+		}},
+		{"a reset", "offsets_reset", "operator set it back", func(a *application) {
+			a.event(facts.Event{Kind: facts.OffsetsReset, Client: facts.Client{ID: "operator"}, Offsets: facts.Offsets{Topic: "orders", From: 580}})
+			a.Partitions[0].Committed = 0
+		}},
+		{"expired offsets", "offsets_expired", "was at offset 580", func(a *application) {
+			a.event(facts.Event{Kind: facts.OffsetsExpired, Offsets: facts.Offsets{Topic: "orders", From: 580, To: -1}})
+			a.forgetOffsets()
+		}},
+		{"offsets about to expire", "offsets_expiring", "expire in 10 minutes", func(a *application) {
+			a.LastCommit, a.OffsetsExpire = a.Now, a.Now.Add(time.Hour)
+			stop(a)
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			a := newApplication()
+			a.join("one", "orders")
+			a.run(5*time.Minute, a.keepUp)
+			c.live(a)
+			expect(t, a.diagnose(), c.codes, c.text)
+		})
+	}
+}

@@ -1,0 +1,191 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"ottla/internal/facts"
+)
+
+// blocker returns the open transaction at which the group waits in a partition.
+func (g *Group) blocker(p Partition) (OpenTxn, bool) {
+	txn, open := g.topic(p.Topic).Open[p.Partition]
+	if !open {
+		return txn, false
+	}
+	if c, _, known := g.reader(p); known && !c.ReadCommitted {
+		return txn, false
+	}
+	return txn, p.Next() <= txn.First && (p.Finished || p.Next() >= txn.First-1)
+}
+
+func (g *Group) openTransactions(r *Result) {
+	for _, p := range g.Partitions {
+		if txn, waits := g.blocker(p); waits {
+			r.openTransaction(g.Now, p.Topic, p.Partition, txn)
+		}
+	}
+}
+
+// progress returns the history of a partition. If the offset has moved since the last sample, nothing has waited.
+func (g *Group) progress(p Partition) facts.Progress {
+	h, known := g.Lag.Find(p.GroupOffsets)
+	if known && h.Committed != p.Committed {
+		h.Waited, h.MovedAt = 0, g.Now.Unix()
+	}
+	if !p.Unread.IsZero() && p.Unread.Before(g.Now) { // until then, the lag may have been only a marker
+		h.Waited = min(h.Waited, g.Now.Sub(p.Unread))
+	}
+	return h
+}
+
+// work says what a member has done lately in any of its partitions.
+type work struct{ keepsUp, hasBacklog bool }
+
+func (g *Group) workOfMembers() map[*Member]work {
+	all := map[*Member]work{}
+	for _, p := range g.Partitions {
+		if h := g.progress(p); g.Now.Sub(time.Unix(h.MovedAt, 0)) < settled {
+			w := all[p.Owner]
+			all[p.Owner] = work{w.keepsUp || h.KeptUp, w.hasBacklog || !h.KeptUp}
+		}
+	}
+	return all
+}
+
+// patience is how long an offset may stand still. A member that works through a backlog takes one
+// partition at a time. A member whose habits are not known yet may commit rarely.
+func patience(h facts.Progress, w work) time.Duration {
+	least := 2 * time.Minute
+	if w.hasBacklog || h.Moves < 3 && !w.keepsUp {
+		least = 15 * time.Minute
+	}
+	return min(max(least, 3*h.UsualWait), 2*time.Hour)
+}
+
+func (g *Group) stuck(r *Result, lag trend) {
+	var standing []Partition
+	members := g.workOfMembers()
+	for _, p := range g.Partitions {
+		if _, blocked := g.blocker(p); blocked || p.Owner == nil || p.Finished || p.End <= p.Next() {
+			continue
+		}
+		h := g.progress(p)
+		_, at, _ := g.reader(p)
+		if p.Committed == facts.Unknown {
+			h.Waited = min(g.Lag.Active, g.Now.Sub(p.Unread))
+		}
+		// Consumers with one client id and address look like one that repeats a fetch. But they do not keep doing so.
+		repeats := at.Repeats >= 5 && at.Repeated >= p.Next() && g.Now.Sub(at.LastRepeat) < min(settled, h.Waited/2)
+		switch {
+		case repeats && h.Waited > h.UsualWait && !r.Has(SlowPoll):
+			r.add(Diagnosis{
+				Code: Stuck, Command: showRecord(p, at.Repeated),
+				Message: fmt.Sprintf("Partition %s has not moved for %s, although %s keeps fetching offset %d.", p, span(h.Waited), who(p.Owner.Client), at.Repeated),
+				Remedy:  "The consumer probably fails on that record. Make it handle or skip the record.",
+			})
+		case p.Lag() == 0:
+		case p.Lag() == 1 && p.Unread.IsZero(): // it may be a marker
+		case members[p.Owner].hasBacklog && lag.span > 0: // the member is busy with other partitions
+		case h.Waited >= patience(h, members[p.Owner]):
+			standing = append(standing, p)
+		}
+	}
+	if len(standing) == 0 {
+		return
+	}
+	p := slices.MaxFunc(standing, func(a, b Partition) int { return cmp.Compare(g.progress(a).Waited, g.progress(b).Waited) })
+	d := Diagnosis{
+		Code: Stuck, Command: showRecord(p, p.Next()),
+		Message: fmt.Sprintf("Partition %s has not moved for %s, although %s has %s to read there%s.",
+			p, span(g.progress(p).Waited), who(p.Owner.Client), count(p.Lag(), "record"), likewise(len(standing)-1)),
+		Remedy: "The consumer probably hangs, fails on the next record, or has stopped committing. Read its log.",
+	}
+	if r.Has(SlowPoll, Rebalancing) {
+		d.Remedy = "The rebalances probably keep the consumer from committing."
+	}
+	r.add(d)
+}
+
+// likewise ends a sentence about one partition that also holds for others.
+func likewise(others int) string {
+	if others == 0 {
+		return ""
+	}
+	return ". The same goes for " + count(others, "more partition")
+}
+
+func showRecord(p Partition, offset int64) []string {
+	return command("consume", p.Topic, "-p", strconv.Itoa(int(p.Partition)), "-o", strconv.FormatInt(offset, 10), "-n", "1")
+}
+
+// pace says whether the group falls behind or catches up, unless part of it stands still.
+func (g *Group) pace(r *Result, t trend) {
+	behind := filter(g.Partitions, func(p Partition) bool {
+		_, blocked := g.blocker(p)
+		return p.hasUnread() && !blocked && (p.Owner != nil || len(g.Members) == 0) && !g.progress(p).KeptUp
+	})
+	if len(behind) == 0 || t.span == 0 || r.Has(Stuck, OpenTransaction) {
+		return
+	}
+	var lag int64
+	for _, p := range behind {
+		lag += p.Lag()
+	}
+	if t.growth < 0 {
+		r.note(Diagnosis{Code: CatchingUp, Message: fmt.Sprintf(
+			"The lag shrinks by %s, so the group will probably have caught up in %s.", perMinute(-t.growth), span(duration(float64(lag)/-t.growth)))})
+		return
+	}
+	d := Diagnosis{Code: FallingBehind, Message: fmt.Sprintf(
+		"The group has been falling behind for at least %s: it reads %s, and producers write %s.", span(t.span), perMinute(t.read), perMinute(t.read+t.growth))}
+	worst := slices.MaxFunc(behind, func(a, b Partition) int { return cmp.Compare(a.Lag(), b.Lag()) })
+	topic := g.topic(worst.Topic)
+	switch hot, share := topic.hottest(); {
+	case share > 0 && hot == worst.Partition:
+		r.add(topic.hotPartition(hot, share))
+	case r.Has(SlowPoll, Rebalancing):
+	case len(g.Members) < len(g.Partitions):
+		d.Remedy = "Make the consumers faster, or start more of them."
+	default:
+		d.Remedy = "Make the consumers faster, or add partitions and consumers."
+	}
+	r.add(d)
+}
+
+// noCommits explains a group that has no lag because it has no offsets.
+func (g *Group) noCommits(r *Result) {
+	if slices.ContainsFunc(g.Partitions, func(p Partition) bool { return p.Committed != facts.Unknown }) {
+		return
+	}
+	var records, skipped int64
+	var old bool
+	for _, p := range g.Partitions {
+		if _, blocked := g.blocker(p); blocked || p.Owner == nil || p.End <= p.Start {
+			continue
+		}
+		records += p.End - p.Start
+		old = old || g.Now.Sub(p.Unread) >= settled
+		if _, at, known := g.reader(p); known && at.First == p.End && at.Offset == p.End && at.Repeats == 0 {
+			skipped += p.End - p.Start
+		}
+	}
+	switch {
+	case records == 0:
+	case skipped == records:
+		r.add(Diagnosis{
+			Code: StartedAtEnd, Command: command("group reset-offsets", g.Name, "--topic", g.Partitions[0].Topic, "--to-earliest"),
+			Message: fmt.Sprintf("The group has started at the end and does not get the %s before it, probably because auto.offset.reset is latest.", count(skipped, "record")),
+			Remedy:  "To read them, set auto.offset.reset=earliest, or stop the members and reset the offsets.",
+		})
+	case !r.Has(Stuck, SlowPoll, Rebalancing, Refused, OffsetsExpired):
+		r.addOrNote(old && g.Lag.Active >= settled, Diagnosis{
+			Code:    NoCommits,
+			Message: fmt.Sprintf("The group has not committed an offset, so its lag is unknown and may be up to %s.", count(records, "record")),
+			Remedy:  "Without a commit, a restart begins at auto.offset.reset. Check enable.auto.commit, unless the application stores its offsets itself.",
+		})
+	}
+}

@@ -1,0 +1,137 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ottla/internal/facts"
+)
+
+// stay is the time from a member's join to its departure.
+type stay struct{ join, end facts.Event }
+
+func (s stay) length() time.Duration { return s.end.Time.Sub(s.join.Time) }
+
+// endedBySlowPoll recognizes a poll timeout for which the client has sent no reason. Such a member
+// comes back on the same connection, which a member that has restarted cannot do.
+func (g *Group) endedBySlowPoll(s stay) bool {
+	if s.end.Kind != facts.MemberLeft || s.end.Reason != "" || s.end.PollIntervalMs <= 0 || s.length() < millis(s.end.PollIntervalMs) {
+		return false
+	}
+	return slices.ContainsFunc(g.Events, func(e facts.Event) bool {
+		return e.Kind == facts.MemberJoined && !e.Time.Before(s.end.Time) && e.Port != 0 && e.Port == s.join.Port && sameProgram(e.Client, s.join.Client)
+	})
+}
+
+var departures = []facts.Kind{facts.MemberLeft, facts.MemberTimedOut, facts.MemberRemoved}
+
+// successiveStays returns the stays of a client that have followed each other. In a rolling deployment
+// many members leave, perhaps all with one client id. But their stays overlap, and so count as one.
+func successiveStays(events []facts.Event, c facts.Client) (stays []stay) {
+	joined := map[string]facts.Event{}
+	for _, e := range events {
+		join, known := joined[e.Member]
+		switch {
+		case !sameProgram(e.Client, c):
+		case e.Kind == facts.MemberJoined:
+			joined[e.Member] = e
+		case !known || !slices.Contains(departures, e.Kind):
+		case len(stays) == 0 || !join.Time.Before(stays[len(stays)-1].end.Time):
+			stays = append(stays, stay{join, e})
+		}
+	}
+	return stays
+}
+
+func (g *Group) rebalances(r *Result) {
+	since := g.Now.Add(-time.Hour)
+	var judged []facts.Client
+	for _, e := range slices.Backward(eventsAfter(g.Events, since, departures...)) {
+		if slices.ContainsFunc(judged, func(c facts.Client) bool { return sameProgram(c, e.Client) }) {
+			continue
+		}
+		judged = append(judged, e.Client)
+		stays := filter(successiveStays(g.Events, e.Client), func(s stay) bool { return s.end.Time.After(since) })
+		if found := g.slowPoll(r, e, stays); !found {
+			g.comesAndGoes(r, stays)
+		}
+	}
+	g.rejoins(r)
+}
+
+const pollSooner = "Process fewer records between two polls, or raise max.poll.interval.ms."
+
+// slowPoll looks at one client, whose latest departure is last. It reports whether it has found the cause.
+func (g *Group) slowPoll(r *Result, last facts.Event, stays []stay) bool {
+	poll, ago := millis(last.PollIntervalMs), g.Now.Sub(last.Time)
+	var because string
+	switch {
+	case ago > 2*max(settled, poll):
+		return false
+	case strings.Contains(last.Reason, "poll timeout"):
+		because = "because"
+	case slices.ContainsFunc(stays[max(0, len(stays)-2):], g.endedBySlowPoll): // it may not be back from the last one yet
+		because = "probably because"
+	default:
+		return false
+	}
+	left := fmt.Sprintf("Member %s left the group %s ago", who(last.Client), span(ago))
+	if len(stays) > 2 {
+		left = g.keepsLeaving(stays)
+	}
+	r.add(Diagnosis{Code: SlowPoll, Remedy: pollSooner, Message: fmt.Sprintf("%s, %s it does not poll within max.poll.interval.ms (%s).", left, because, span(poll))})
+	return true
+}
+
+func (g *Group) keepsLeaving(stays []stay) string {
+	first := stays[0].end
+	return fmt.Sprintf("The group keeps rebalancing: member %s has left it %d times in %s", who(first.Client), len(stays), span(g.Now.Sub(first.Time)))
+}
+
+// comesAndGoes looks at the stays of one client.
+func (g *Group) comesAndGoes(r *Result, stays []stay) {
+	if len(stays) < 3 {
+		return
+	}
+	last, often := stays[len(stays)-1].end, g.keepsLeaving(stays)
+	if period := last.Time.Sub(stays[len(stays)-2].end.Time); g.Now.Sub(last.Time) > 2*max(settled, period) { // it has stopped
+		return
+	}
+	short := filter(stays, func(s stay) bool { return s.length() < recent })
+	othersStayed := len(g.Members) > len(eventsAfter(g.Events, last.Time.Add(-1), facts.MemberJoined))
+	switch {
+	case len(short) < 3 && len(stays) < 5: // a few deployments
+	case last.Kind == facts.MemberTimedOut:
+		r.add(Diagnosis{Code: Rebalancing, Message: often + ", the last time because its heartbeats had stopped.",
+			Remedy: "It probably crashes, or pauses for longer than session.timeout.ms. Read its log."})
+	case last.Kind == facts.MemberRemoved:
+		r.add(Diagnosis{Code: Rebalancing, Message: fmt.Sprintf("%s (%s).", often, last.Detail), Remedy: pollSooner})
+	case othersStayed: // a job that comes and goes alone disturbs nobody
+		r.add(Diagnosis{Code: Rebalancing, Message: often + quoteReason(last) + ".",
+			Remedy: "It probably restarts, creates a consumer for each task, or exceeds max.poll.interval.ms. Read its log."})
+	}
+}
+
+// rejoins finds rebalances among the same members. While members come or go, cooperative members rejoin as a matter of course.
+func (g *Group) rejoins(r *Result) {
+	since := g.Now.Add(-recent)
+	for _, e := range eventsAfter(g.Events, since, append([]facts.Kind{facts.MemberJoined}, departures...)...) {
+		since = e.Time
+	}
+	rejoins := filter(eventsAfter(g.Events, since, facts.MemberRejoined), func(e facts.Event) bool { return e.Rebalance })
+	if len(rejoins) < 6 || rejoins[len(rejoins)-1].Time.Sub(rejoins[0].Time) < settled {
+		return
+	}
+	last := rejoins[len(rejoins)-1]
+	r.add(Diagnosis{Code: Rebalancing, Remedy: "Check whether that member keeps changing its subscription.", Message: fmt.Sprintf(
+		"The same members have rebalanced %d times in %s, the last time at the request of %s%s.", len(rejoins), span(g.Now.Sub(since)), who(last.Client), quoteReason(last))})
+}
+
+func quoteReason(e facts.Event) string {
+	if e.Reason == "" {
+		return ""
+	}
+	return fmt.Sprintf(", with the reason %q", e.Reason)
+}
