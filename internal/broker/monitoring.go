@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/activity"
+	"ottla/internal/facts"
 	"ottla/internal/health"
 	"ottla/internal/httpserver"
 	"ottla/internal/metrics"
@@ -166,7 +168,7 @@ func (n *Node) exposeMetrics() {
 		DiskIO: n.diskIO, Groups: n.groupMetrics, Shares: n.shareMetrics, FirstRecord: monitoring.Logs{Host: &n.host}.FirstRecord,
 		Now: n.env.Now, PartitionsMax: int(n.static.Ottla.MetricsPartitionsMax),
 		MemoryMax: n.static.Ottla.MemoryMax, SuppressedLines: n.logs.Suppressed, Transactions: n.transactions.Metrics,
-		Balance: n.balancing.balancer.Status, Delays: n.delays, Mirrors: n.mirrors, Rebalances: n.groups.Rebalances(),
+		Balance: n.balancing.balancer.Status, Delays: n.delays, Mirrors: n.mirrors, GroupFacts: n.groupFacts, Rebalances: n.groups.Rebalances(),
 	})
 }
 
@@ -217,6 +219,10 @@ func (n *Node) groupMetrics() ([]monitoring.Group, int) {
 	return groups, omitted
 }
 
+func (n *Node) groupFacts(id string) facts.Group {
+	return facts.Group{Events: n.activity.Events(activity.Group(id)), Lag: n.lags.Of(id, func(string) bool { return true })}
+}
+
 // sampleLags keeps the history of the groups until ctx is done.
 func (n *Node) sampleLags(ctx context.Context) {
 	// An offset takes up to 400 bytes of history, so all of them take at most 1.2 % of the memory.
@@ -237,7 +243,7 @@ func (n *Node) groupLags(ctx context.Context, limit int) ([]monitoring.Group, in
 	for i, f := range figures {
 		groups[i] = monitoring.Group{ID: f.Group, Members: f.Members, Omitted: f.Omitted}
 		for _, o := range f.Offsets {
-			lag := monitoring.GroupLag{Topic: o.Topic, Partition: o.Partition, Committed: o.Offset, End: -1}
+			lag := monitoring.GroupLag{Topic: o.Topic, Partition: o.Partition, Committed: o.Offset, End: -1, Subscribed: o.Subscribed}
 			groups[i].Partitions = append(groups[i].Partitions, lag)
 		}
 	}

@@ -53,6 +53,8 @@ type Node struct {
 	Rebalances *group.Rebalances
 	// Groups returns the groups that the node coordinates, and the number omitted.
 	Groups func() (list []Group, omitted int)
+	// GroupFacts returns the events and the history of one of those groups. It may be nil.
+	GroupFacts func(group string) facts.Group
 	// Shares are the metrics of share groups. It may be nil.
 	Shares func() share.Metrics
 	// Transactions is nil on a node without a transaction coordinator.
@@ -111,6 +113,8 @@ type GroupLag struct {
 	Committed, Start, End int64
 	// Epoch is the leader epoch of the partition.
 	Epoch int32
+	// Subscribed means that a member of the group subscribes to the topic.
+	Subscribed bool
 	// Compacted means that compaction may remove records.
 	Compacted bool
 	// Retention is nil if it deletes no unread records. Bytes is the size of the log, if retention limits that.

@@ -65,7 +65,8 @@ func (s *scrape) groupPartitions(groups []Group, room int, now time.Time) (parti
 // whether the group fit in the budget.
 func (s *scrape) group(g *Group, told map[string]bool, now time.Time) (kept bool) {
 	s.within(&s.bound.groups, &s.omitted.groups, func() {
-		g.ID = label(g.ID)
+		id := g.ID
+		g.ID = label(id)
 		if told[g.ID] { // two ids map to the same label
 			s.omitted.groups++
 			return
@@ -73,6 +74,7 @@ func (s *scrape) group(g *Group, told map[string]bool, now time.Time) (kept bool
 		told[g.ID], kept = true, true
 		s.gauge("kafka_consumergroup_members", "Members of the group.", float64(g.Members), "consumergroup", g.ID)
 		s.groupMax(*g, now)
+		s.groupDiagnoses(id, g, now)
 		if slices.ContainsFunc(g.Partitions, func(l GroupLag) bool { return l.BeyondEnd }) {
 			s.gauge("ottla_group_beyond_end", "1 while the group has an offset beyond the end of a partition, and would skip new records.", 1, "group", g.ID)
 		}

@@ -55,7 +55,8 @@ func (r *release) checkQueries() {
 		}
 	}
 	for _, rule := range rules.list("groups")[0].list("rules") {
-		if !strings.HasPrefix(rule.text("alert"), "OttlaMirror") { // this cluster has none; TestMirrorIsWatched finds their series
+		// This cluster has no mirror and no group in trouble. TestMirrorIsWatched and TestDiagnosisOfAStuckGroup find those series.
+		if !strings.HasPrefix(rule.text("alert"), "OttlaMirror") && !strings.Contains(rule.text("expr"), "ottla_group_diagnosis") {
 			queries = append(queries, regexp.MustCompile(`\w+\{.*?\}`).FindAllString(rule.text("expr"), -1)...)
 		}
 		if rule["alert"] != "OttlaDiskAlmostFull" { // that depends on the machine

@@ -149,6 +149,24 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 20m}
       - {expr: *firing, eval_time: 21m, exp_samples: [{labels: '{alertname="OttlaMirrorLateWriters"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_group_diagnosis{job="ottla", group="billing", code="stuck"}', values: 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 4m}
+      - {expr: *firing, eval_time: 5m, exp_samples: [{labels: '{alertname="OttlaConsumerGroupStuck"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_group_diagnosis{job="ottla", group="billing", code="slow_poll"}', values: 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 14m}
+      - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="OttlaConsumerGroupRebalancing"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_group_diagnosis{job="ottla", group="billing", code="retention_near"}', values: 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 4m}
+      - {expr: *firing, eval_time: 5m, exp_samples: [{labels: '{alertname="OttlaConsumerGroupNearRetention"}', value: 1}]}
   # Nodes that wait for a quorum at their start have no metrics of it. Other jobs do not count.
   - interval: 1m
     input_series:

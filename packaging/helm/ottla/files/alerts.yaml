@@ -107,6 +107,27 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} is more than a day behind."
           description: Add consumers, or raise retention.ms before it misses records. Delete the group if it is unused.
+      - alert: OttlaConsumerGroupStuck
+        expr: max by (job, group) (ottla_group_diagnosis{job=~"ottla.*",code="stuck"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} has members, but does not move on in a partition."
+          description: Run 'ottla group lag' for the group. It names the partition, the member and the record.
+      - alert: OttlaConsumerGroupRebalancing
+        expr: max by (job, group) (ottla_group_diagnosis{job=~"ottla.*",code=~"rebalancing|slow_poll"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} keeps rebalancing."
+          description: Run 'ottla group describe' for the group. It names the member and the reason.
+      - alert: OttlaConsumerGroupNearRetention
+        expr: max by (job, group) (ottla_group_diagnosis{job=~"ottla.*",code="retention_near"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Group {{ $labels.group }} is about to lose records that it has not read."
+          description: Run 'ottla group lag' for the group, and raise the retention that it names. Delete the group if it is unused.
       - alert: OttlaBucketWarnings
         # One alert for each code. The second line is for nodes of 0.4.0 and earlier, which have no codes.
         expr: >-
