@@ -26,6 +26,8 @@ var (
 	tutorialID = regexp.MustCompile(`\bid [\w-]{22}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 	// These lines depend on timing: the progress of --wait, and the shell's note on a killed job.
 	tutorialNoise = regexp.MustCompile(`(?m)^(ottla: waiting|bash: .* Killed).*$`)
+	// The page leaves out the lists of clients and events. Each ends at an empty line.
+	tutorialLists = regexp.MustCompile(`(?m)^(clients|(latest|no) events .*)\n(.+\n)*`)
 )
 
 // TestTutorial types the commands of docs/tutorial.md into one shell, and compares their
@@ -103,6 +105,7 @@ func tutorialSteps(t *testing.T, page string) (steps []tutorialStep) {
 // stableOutput returns output without what differs between runs: ids, noise and the widths of columns.
 func stableOutput(output string) string {
 	var lines []string
+	output = tutorialLists.ReplaceAllString(output, "")
 	for line := range strings.Lines(tutorialID.ReplaceAllString(tutorialNoise.ReplaceAllString(output, ""), "ID")) {
 		if fields := strings.Fields(line); len(fields) > 0 {
 			lines = append(lines, strings.Join(fields, " "))

@@ -260,7 +260,7 @@ func (l *link) do(cmd *cobra.Command, run func(ctx context.Context, cl *kgo.Clie
 	defer cancel()
 	err = run(ctx, cl)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("no answer within %s (ottla cluster health says what the cluster lacks)", config.FormatDuration(l.timeout))
+		return fmt.Errorf("no answer within %s (ottla cluster health says what the cluster lacks, and ottla doctor checks the way to each broker)", config.FormatDuration(l.timeout))
 	}
 	return err
 }

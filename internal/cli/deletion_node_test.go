@@ -35,7 +35,7 @@ topics:
 
 	const silent = `^would alter \w+ ?\w*$`
 	for command, want := range map[string]string{
-		"topic config own --set retention.ms=15d":              `own will lose about 35 records \(3\d.\d KiB\): .* of 15 days$`,
+		"topic config own --set retention.ms=15d":              `own will lose about 35 records \(3\d.\d KiB\): .* of 15 days .each goes once its whole segment is that old.$`,
 		"topic config own --set retention.ms=60d":              silent,
 		"topic config own --set retention.ms=1d --format json": `"records": 55`,
 		"topic config own --delete retention.ms":               "about 5 records .* 40 days",

@@ -17,7 +17,7 @@ func (a *App) groupDescribe(l *link) *cobra.Command {
 		Short: "Show the state, the members and their partitions of groups",
 		Long: `Show the state of groups, their members, and the partitions that each member reads.
 For a streams group, the command shows the tasks. For a share group, it also shows which
-member is working on which records, and how often those records have been delivered.`,
+member is working on which records, and how often those records have been delivered.` + diagnosisHelp,
 		Args:              usageArgs(cobra.MinimumNArgs(1)),
 		ValidArgsFunction: a.completeGroups(l, 0),
 		Example:           example("ottla group describe billing"),
@@ -44,6 +44,7 @@ func (a *App) describeGroups(ctx context.Context, cl *kgo.Client, names []string
 			a.Notef("ottla: group %s: some records in flight are not shown: %s", g.Name, client.NewProblem(err, ""))
 		}
 	}
+	client.Diagnoser{Client: cl}.Groups(ctx, groups)
 	result := struct {
 		Groups []client.Group `json:"groups"`
 	}{groups}
@@ -57,6 +58,9 @@ func (a *App) describeGroups(ctx context.Context, cl *kgo.Client, names []string
 	})
 	if err != nil {
 		return err
+	}
+	for _, g := range groups {
+		a.explain("group "+g.Name, len(groups), func(w io.Writer) { writeDiagnosed(w, g.Diagnosed, g.Error) })
 	}
 	return failures.result()
 }
@@ -76,7 +80,7 @@ func writeGroup(w io.Writer, g client.Group) {
 		for _, m := range g.Members {
 			table.row(m.ID, deref(m.InstanceID), m.ClientID, m.Host, client.FormatPartitions(m.Assignment))
 		}
-		table.write(w)
+		table.writeEscaped(w)
 		return
 	}
 	table := newTable("MEMBER", "INSTANCE", "CLIENT", "HOST", "#EPOCH", "PARTITIONS", "TARGET")
@@ -87,7 +91,7 @@ func writeGroup(w io.Writer, g client.Group) {
 		}
 		table.row(m.ID, deref(m.InstanceID), m.ClientID, m.Host, *m.Epoch, client.FormatPartitions(m.Assignment), target)
 	}
-	table.write(w)
+	table.writeEscaped(w)
 }
 
 // writeGroupHead prints a group's header line.

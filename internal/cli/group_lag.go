@@ -24,7 +24,7 @@ For a share group, COMMITTED is the offset of the first unfinished record, and L
 only the unfinished records.
 
 LAG does not count records that retention or a trim has deleted. In JSON, this figure is
-called retained_lag. The field lag includes the deleted records, as Kafka's tools do.`,
+called retained_lag. The field lag includes the deleted records, as Kafka's tools do.` + diagnosisHelp,
 		Args:              usageArgs(cobra.MinimumNArgs(1)),
 		ValidArgsFunction: a.completeGroups(l, 0),
 		Example:           example("ottla group lag billing --format json"),
@@ -34,6 +34,7 @@ called retained_lag. The field lag includes the deleted records, as Kafka's tool
 				if err != nil {
 					return err
 				}
+				client.Diagnoser{Client: cl}.Lags(ctx, lags)
 				return a.printLags(lags)
 			})
 		},
@@ -58,15 +59,31 @@ func (a *App) printLags(lags []client.GroupLag) error {
 	if err != nil {
 		return err
 	}
+	for _, g := range lags {
+		a.explain("group "+g.Name, len(lags), func(w io.Writer) { explainLag(w, g) })
+	}
 	return failures.result()
 }
 
+// explainLag shows the events only if something is wrong. 'group describe' always shows them.
+func explainLag(w io.Writer, lag client.GroupLag) {
+	if lag.Blocked > 0 {
+		fmt.Fprintf(w, "\nrecords behind an open transaction: %d (they are in the lag, but read_committed cannot read them yet)\n", lag.Blocked)
+	}
+	if len(lag.Diagnoses) > 0 || lag.Error != nil && len(lag.Events) > 0 {
+		writeEvents(w, lag.Diagnosed)
+	}
+	writeDiagnoses(w, lag.Diagnosed)
+}
+
 func writeLag(w io.Writer, lag client.GroupLag) {
-	if lag.BeyondEnd > 0 {
+	if lag.IsUnknown() {
 		fmt.Fprintf(w, "%s  %s  %s  lag unknown\n", lag.Name, lag.Type, lag.State)
-		fmt.Fprintf(w, "  partitions with an offset beyond the end: %d (the group would skip their next records; see 'ottla group reset-offsets')\n", lag.BeyondEnd)
 	} else {
 		fmt.Fprintf(w, "%s  %s  %s  lag %d  age %s\n", lag.Name, lag.Type, lag.State, lag.RetainedLag, display.Age(&lag.LagSeconds))
+	}
+	if lag.BeyondEnd > 0 {
+		fmt.Fprintf(w, "  partitions with an offset beyond the end: %d (the group would skip their next records; see 'ottla group reset-offsets')\n", lag.BeyondEnd)
 	}
 	if deleted := lag.Lag - lag.RetainedLag; deleted > 0 {
 		fmt.Fprintf(w, "  records deleted before the group read them: %d (they are not in the lag)\n", deleted)
@@ -88,5 +105,5 @@ func writeLag(w io.Writer, lag client.GroupLag) {
 	for _, p := range lag.Partitions {
 		table.row(p.Topic, p.Partition, display.Optional(p.Committed), display.Optional(p.End), display.Optional(p.RetainedLag), display.Age(p.LagSeconds), p.Member, p.ClientID, p.Host)
 	}
-	table.write(w)
+	table.writeEscaped(w)
 }

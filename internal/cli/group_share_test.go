@@ -65,8 +65,8 @@ func TestShareAndStreamsGroups(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	expect("group describe q", 0, "^q share Stable assignor simple coordinator 1 .* m .* t:0$")
-	expect("group describe s", 0, "^s streams Stable coordinator 1 .* m p kgo .* 7_0 - -$")
+	expect("group describe q", 0, "^q share Stable assignor simple coordinator 1 .* m .* t:0 latest events")
+	expect("group describe s", 0, "^s streams Stable coordinator 1 .* m p kgo .* 7_0 - - latest events")
 	expect("group lag s", 0, "^s streams Stable .* t 0 - 5 - - m ")
 	expect("group reset-offsets s -t t --to-earliest", 1, "with 1 member,")
 }

@@ -12,5 +12,5 @@ func writeTasks(w io.Writer, g client.Group) {
 	for _, m := range g.Members {
 		table.row(m.ID, m.Tasks.Process, m.ClientID, m.Host, *m.Epoch, strings.Join(m.Tasks.Active, " "), strings.Join(m.Tasks.Standby, " "), strings.Join(m.Tasks.Warmup, " "))
 	}
-	table.write(w)
+	table.writeEscaped(w)
 }

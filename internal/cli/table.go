@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"unicode/utf8"
+
+	"ottla/internal/client/display"
 )
 
 // table prints aligned columns, two spaces apart. A column whose heading begins
@@ -38,6 +40,16 @@ func (t *table) row(cells ...any) {
 		}
 	}
 	t.rows = append(t.rows, row)
+}
+
+// writeEscaped is write for a table with text that clients have chosen.
+func (t *table) writeEscaped(w io.Writer) {
+	for _, row := range t.rows {
+		for i, cell := range row {
+			row[i] = display.Printable(cell)
+		}
+	}
+	t.write(w)
 }
 
 func (t *table) write(w io.Writer) {

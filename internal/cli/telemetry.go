@@ -41,14 +41,14 @@ type clientMetric struct {
 	Value float64 `json:"value"`
 }
 
-// clients is the parent of the commands about the metrics of clients.
+// clients is the parent of the commands about clients.
 func (a *App) clients() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "client", Short: "Subscribe to the metrics of clients and show them", Args: usageArgs(cobra.NoArgs), RunE: needCommand,
-		Example: example("ottla client subscribe all\nottla client list\nottla client metrics billing"),
+		Use: "client", Short: "List clients by their load, and subscribe to their metrics", Args: usageArgs(cobra.NoArgs), RunE: needCommand,
+		Example: example("ottla client top\nottla client subscribe all\nottla client list\nottla client metrics billing"),
 	}
 	l := a.linkFlags(cmd.PersistentFlags())
-	cmd.AddCommand(a.clientSubscribe(l), &cobra.Command{
+	cmd.AddCommand(a.clientTop(l), a.clientSubscribe(l), &cobra.Command{
 		Use: "unsubscribe NAME", Short: "Delete a subscription", Args: usageArgs(cobra.ExactArgs(1)),
 		Example: example("ottla client unsubscribe all"),
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.subscribe(cmd, l, args[0], "deleted", nil) },

@@ -21,7 +21,7 @@ func (a *App) topicDescribe(l *link) *cobra.Command {
 		Short: "Show partitions, leaders, offsets and configs of topics",
 		Long: `Show the configs and the partitions of topics. For each partition, the command shows which
 broker leads it, which brokers store it, which of these are in sync (ISR), and at which
-offsets its records start and end.`,
+offsets its records start and end. It also lists the clients that write and read the topic.` + diagnosisHelp,
 		Args:              usageArgs(cobra.MinimumNArgs(1)),
 		ValidArgsFunction: a.completeTopics(func() *link { return l }, 0),
 		Example:           example("ottla topic describe orders"),
@@ -36,7 +36,7 @@ offsets its records start and end.`,
 }
 
 func (a *App) describeTopics(ctx context.Context, cl *kgo.Client, names []string, lso bool) error {
-	all, err := client.DescribeTopics(ctx, cl, names)
+	all, err := client.DescribeAllowed(ctx, cl, names)
 	if err != nil {
 		return err
 	}
@@ -56,6 +56,7 @@ func (a *App) describeTopics(ctx context.Context, cl *kgo.Client, names []string
 	for _, t := range all {
 		failures.check("topic "+t.Name, t.Error)
 	}
+	client.Diagnoser{Client: cl}.Topics(ctx, all)
 	result := struct {
 		Topics []client.Topic   `json:"topics"`
 		Open   []client.OpenTxn `json:"open_transactions,omitzero"`
@@ -74,7 +75,18 @@ func (a *App) describeTopics(ctx context.Context, cl *kgo.Client, names []string
 	if err != nil {
 		return err
 	}
+	for _, t := range all {
+		a.explain("topic "+t.Name, len(all), func(w io.Writer) { explainTopic(w, t) })
+	}
 	return failures.result()
+}
+
+func explainTopic(w io.Writer, t client.Topic) {
+	if t.ConfigsDenied {
+		fmt.Fprintln(w, "\nThe configs are not shown, because you lack DescribeConfigs on the topic.")
+	}
+	writeTopicClients(w, t)
+	writeDiagnosed(w, t.Diagnosed, t.Error)
 }
 
 func writeTopic(w io.Writer, t client.Topic) {

@@ -65,6 +65,7 @@ func (a *App) txnDescribe(l *link) *cobra.Command {
 	return &cobra.Command{
 		Use:     "describe TRANSACTIONAL-ID…",
 		Short:   "Show state, producer and partitions of transactional ids",
+		Long:    "Show the state, the producer and the partitions of transactional ids." + diagnosisHelp,
 		Args:    usageArgs(cobra.MinimumNArgs(1)),
 		Example: example("ottla txn describe billing-1"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -80,6 +81,7 @@ func (a *App) describeTxns(ctx context.Context, cl *kgo.Client, ids []string) er
 	if err != nil {
 		return err
 	}
+	client.DiagnoseTxns(ctx, cl, all)
 	failures := &items{app: a}
 	table := newTable("TRANSACTIONAL-ID", "STATE", "#PRODUCER", "#EPOCH", "#COORDINATOR", "#TIMEOUT", "STARTED", "PARTITIONS")
 	for _, d := range all {
@@ -91,6 +93,9 @@ func (a *App) describeTxns(ctx context.Context, cl *kgo.Client, ids []string) er
 	}
 	if err := a.printTxns(all, table.write); err != nil {
 		return err
+	}
+	for _, d := range all {
+		a.explain("transactional id "+d.ID, len(all), func(w io.Writer) { writeDiagnosed(w, d.Diagnosed, d.Error) })
 	}
 	return failures.result()
 }

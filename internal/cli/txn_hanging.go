@@ -40,5 +40,5 @@ func writeOpenTxns(w io.Writer, open []client.OpenTxn) {
 	for _, t := range open {
 		table.row(t.Topic, t.Partition, t.FirstOffset, t.ProducerID, t.ProducerEpoch, t.ID, t.Client, display.UnixMilli(t.StartMs), display.UnixMilli(t.LastWriteMs), t.Hanging)
 	}
-	table.write(w)
+	table.writeEscaped(w)
 }

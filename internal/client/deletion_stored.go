@@ -151,7 +151,7 @@ func recordsBeyond(limit, records, bytes int64) int64 {
 }
 
 func tooOld(ms int64) string {
-	return "they are older than retention.ms of " + FormatConfigValue(retentionMs, strconv.FormatInt(ms, 10))
+	return "they are older than retention.ms of " + FormatConfigValue(retentionMs, strconv.FormatInt(ms, 10)) + " (each goes once its whole segment is that old)"
 }
 
 func tooLarge(bytes int64) string {

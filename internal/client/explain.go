@@ -72,7 +72,7 @@ func explainKafka(err error) string {
 	case text == "unknown broker":
 		return "the broker is not running, or the cluster has none with that id (ottla cluster info lists the brokers)"
 	case text == kgo.ErrRecordTimeout.Error(), text == kgo.ErrRecordRetries.Error():
-		return "no broker took the record in time (ottla cluster health says what the cluster lacks)"
+		return "no broker took the record in time (ottla cluster health says what the cluster lacks, and ottla doctor checks the way to each broker)"
 	}
 	return ""
 }

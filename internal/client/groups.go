@@ -76,6 +76,7 @@ type Group struct {
 	Members         []GroupMember     `json:"members"`
 	InFlight        []RecordsInFlight `json:"in_flight,omitempty"` // of a share group
 	Error           *Problem          `json:"error,omitempty"`
+	Diagnosed                         // by Diagnoser.Groups
 }
 
 // GroupMember is a group member and its assignment. Target is its target assignment in
@@ -89,6 +90,8 @@ type GroupMember struct {
 	Assignment []TopicPartitions `json:"assignment"`
 	Target     []TopicPartitions `json:"target,omitempty"`
 	Tasks      *StreamsTasks     `json:"tasks,omitempty"`
+	// Subscription has the topics that a member of a classic or consumer group has named.
+	Subscription []string `json:"subscription,omitempty"`
 }
 
 // DescribeGroups describes groups of any type, in the order of names. Like Kafka's Admin
@@ -145,7 +148,7 @@ func describeConsumer(g kadm.DescribedConsumerGroup) Group {
 	for _, m := range g.Members {
 		d.Members = append(d.Members, GroupMember{
 			ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost, Epoch: &m.MemberEpoch,
-			Assignment: SortedPartitions(m.Assignment), Target: SortedPartitions(m.TargetAssignment),
+			Assignment: SortedPartitions(m.Assignment), Target: SortedPartitions(m.TargetAssignment), Subscription: m.SubscribedTopics,
 		})
 	}
 	return d
@@ -165,6 +168,9 @@ func describeClassic(name string, g kadm.DescribedGroup) Group {
 	}
 	for _, m := range g.Members {
 		member := GroupMember{ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost, Assignment: []TopicPartitions{}}
+		if c, ok := m.Join.AsConsumer(); ok {
+			member.Subscription = c.Topics
+		}
 		if c, ok := m.Assigned.AsConsumer(); ok {
 			set := kadm.TopicsSet{}
 			for _, t := range c.Topics {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/facts"
 	"ottla/internal/fetch"
 )
 
@@ -27,6 +28,20 @@ type GroupLag struct {
 	BeyondEnd   int            `json:"partitions_beyond_end"`       // the group would skip their next records
 	Partitions  []PartitionLag `json:"partitions"`
 	Error       *Problem       `json:"error,omitempty"`
+
+	// Diagnoser.Lags sets the next fields. Blocked is the sum of the partitions.
+	Diagnosed
+	Blocked int64           `json:"blocked,omitempty"`
+	History facts.LagSeries `json:"history,omitempty"`
+
+	group Group
+}
+
+// IsUnknown reports whether the sums say nothing: the lag of no partition is known, and there may be records to read.
+func (lag *GroupLag) IsUnknown() bool {
+	known := slices.ContainsFunc(lag.Partitions, func(p PartitionLag) bool { return p.Lag != nil })
+	records := slices.ContainsFunc(lag.Partitions, func(p PartitionLag) bool { return p.End == nil || *p.End > p.start })
+	return lag.BeyondEnd > 0 || !known && (records || len(lag.Partitions) == 0)
 }
 
 // PartitionLag is the lag of one partition. Unknown values are null. Without a
@@ -45,6 +60,10 @@ type PartitionLag struct {
 	Member     string   `json:"member"`
 	ClientID   string   `json:"client_id"`
 	Host       string   `json:"host"`
+	// Blocked is the part of the lag that read_committed cannot read yet, because a transaction is open.
+	Blocked int64 `json:"blocked,omitempty"`
+
+	start int64
 }
 
 // BeyondEnd tells whether the committed offset is beyond the end of the partition.
@@ -62,7 +81,7 @@ func Lags(ctx context.Context, cl *kgo.Client, names []string) ([]GroupLag, erro
 	}
 	lags := make([]GroupLag, 0, len(groups))
 	for _, g := range groups {
-		lag := GroupLag{Name: g.Name, Type: g.Type, State: g.State, Partitions: []PartitionLag{}, Error: g.Error}
+		lag := GroupLag{Name: g.Name, Type: g.Type, State: g.State, Partitions: []PartitionLag{}, Error: g.Error, group: g}
 		if g.Error == nil {
 			if err := lag.measure(ctx, cl, g, true); err != nil {
 				return nil, err
@@ -106,7 +125,7 @@ func (lag *GroupLag) measure(ctx context.Context, cl *kgo.Client, g Group, withS
 		if !ok {
 			continue // the topic is gone, or has no leader now
 		}
-		row.End = &end.Offset
+		row.start, row.End = starts[p].Offset, &end.Offset
 		if row.Committed == nil || row.BeyondEnd() {
 			continue
 		}
@@ -199,7 +218,7 @@ func (lag *GroupLag) add(rows map[Partition]*PartitionLag) {
 
 // UnknownLag is the lag of a partition whose end is not known or below the committed offset, and of
 // any sum with it.
-const UnknownLag = -1
+const UnknownLag = facts.Unknown
 
 func lagBetween(committed, end int64) int64 {
 	if end < committed {
@@ -210,10 +229,3 @@ func lagBetween(committed, end int64) int64 {
 
 // retainedLag limits a lag to the offsets that a log still has.
 func retainedLag(lag, start, end int64) int64 { return min(lag, max(0, end-start)) }
-
-func sumOfLags(a, b int64) int64 {
-	if a == UnknownLag || b == UnknownLag {
-		return UnknownLag
-	}
-	return a + b
-}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/facts"
 	"ottla/internal/fetch"
 	"ottla/internal/health"
 )
@@ -50,6 +51,20 @@ type GroupSummary struct {
 	Type, State string
 	Lag         int64
 	TopicLags   map[string]int64
+	protocol    string
+}
+
+// mayCommit reports whether the group has members that read topics. Those of Kafka Connect's own group do not.
+func (g *GroupSummary) mayCommit() bool {
+	return g.State != "Empty" && (g.protocol == ConsumerGroup || g.protocol == StreamsGroup)
+}
+
+// LacksCommits reports whether the group is running without any offset, so that its lag is unknown.
+func (g *GroupSummary) LacksCommits() bool { return len(g.TopicLags) == 0 && g.mayCommit() }
+
+// LacksCommits reports whether Lag leaves out a group that is running without any offset.
+func (s *Summary) LacksCommits() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(s.Groups)), (*GroupSummary).LacksCommits)
 }
 
 // Summarize takes a few requests for each broker, however many topics and groups there
@@ -180,7 +195,7 @@ func (s *Summary) askGroups(ctx context.Context, cl *kgo.Client) (_ kadm.FetchOf
 		listed := shard.Resp.(*kmsg.ListGroupsResponse)
 		s.LacksGroups = s.LacksGroups || listed.ErrorCode != 0
 		for _, g := range listed.Groups {
-			s.Groups[g.Group] = &GroupSummary{Type: strings.ToLower(g.GroupType), State: g.GroupState, TopicLags: map[string]int64{}}
+			s.Groups[g.Group] = &GroupSummary{Type: strings.ToLower(g.GroupType), State: g.GroupState, TopicLags: map[string]int64{}, protocol: g.ProtocolType}
 		}
 	}
 	var committing []string
@@ -210,7 +225,7 @@ func (s *Summary) addShareLags(resp *kmsg.DescribeShareGroupOffsetsResponse) {
 				if p.ErrorCode != 0 {
 					s.lackOffsetsOf(described.GroupID)
 				} else if g != nil && (p.Lag >= 0 || p.StartOffset >= 0) {
-					g.TopicLags[t.Topic] = sumOfLags(g.TopicLags[t.Topic], s.retained(t.Topic, p.Partition, max(p.Lag, UnknownLag)))
+					g.TopicLags[t.Topic] = facts.AddLags(g.TopicLags[t.Topic], s.retained(t.Topic, p.Partition, max(p.Lag, UnknownLag)))
 				}
 			}
 		}
@@ -294,14 +309,14 @@ func (s *Summary) addLags(committed kadm.FetchOffsetsResponses) {
 		}
 		committed[name].Fetched.Each(func(o kadm.OffsetResponse) {
 			if end := s.end(o.Topic, o.Partition); end != nil && o.Err == nil && o.At >= 0 {
-				g.TopicLags[o.Topic] = sumOfLags(g.TopicLags[o.Topic], s.retained(o.Topic, o.Partition, lagBetween(o.At, *end)))
+				g.TopicLags[o.Topic] = facts.AddLags(g.TopicLags[o.Topic], s.retained(o.Topic, o.Partition, lagBetween(o.At, *end)))
 			}
 		})
 		for topic, lag := range g.TopicLags {
 			t := cmp.Or(s.Topics[topic], &TopicSummary{})
 			t.Groups++
-			t.Lag, g.Lag = sumOfLags(t.Lag, lag), sumOfLags(g.Lag, lag)
-			s.Lag = sumOfLags(s.Lag, lag)
+			t.Lag, g.Lag = facts.AddLags(t.Lag, lag), facts.AddLags(g.Lag, lag)
+			s.Lag = facts.AddLags(s.Lag, lag)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/facts"
 	"ottla/internal/fetch"
 	"ottla/internal/health"
 )
@@ -35,6 +36,13 @@ type Topic struct {
 	// Bucket is nil unless the topic is tiered by Ottla, and the caller may describe the cluster.
 	Bucket *health.Bucket `json:"bucket,omitempty"`
 	Error  *Problem       `json:"error,omitempty"`
+	// ConfigsDenied means that Configs is empty because the caller lacks DescribeConfigs.
+	ConfigsDenied bool `json:"configs_denied,omitempty"`
+
+	// Diagnoser.Topics sets the next fields.
+	Diagnosed
+	Writers []facts.TopicClient `json:"writers,omitempty"`
+	Readers []facts.TopicClient `json:"readers,omitempty"`
 }
 
 // PartitionDetail is a partition with its replicas and offsets.
@@ -103,6 +111,28 @@ func DescribePartitions(ctx context.Context, cl *kgo.Client, names []string) (al
 		all = append(all, describeTopic(t, starts, ends, nil))
 	}
 	return all, err
+}
+
+// DescribeAllowed is DescribeTopics for a caller who may lack DescribeConfigs on some topics, as applications do.
+func DescribeAllowed(ctx context.Context, cl *kgo.Client, names []string) ([]Topic, error) {
+	all, err := DescribeTopics(ctx, cl, names)
+	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return all, err
+	}
+	if all, err = DescribePartitions(ctx, cl, names); err != nil {
+		return nil, err
+	}
+	for i, t := range all {
+		switch full, err := DescribeTopics(ctx, cl, []string{t.Name}); {
+		case errors.Is(err, kerr.TopicAuthorizationFailed):
+			all[i].ConfigsDenied = true
+		case err != nil:
+			return nil, err
+		case len(full) == 1:
+			all[i] = full[0]
+		}
+	}
+	return all, nil
 }
 
 // describeMore fetches offsets and configs. A partition without a leader has no

@@ -30,6 +30,7 @@ type Txn struct {
 	StartMs       int64              `json:"start_ms"` // since 1970; -1: no transaction yet
 	Partitions    map[string][]int32 `json:"partitions"`
 	Error         *Problem           `json:"error,omitempty"`
+	Diagnosed                        // by DiagnoseTxns
 }
 
 // ErrTooManyTxns is the likely reason why a broker ends the connection of a list without a filter.
@@ -61,7 +62,7 @@ func DescribeTxns(ctx context.Context, cl *kgo.Client, ids []string) ([]Txn, err
 	for _, t := range found.Sorted() {
 		d := Txn{
 			ListedTxn{t.TxnID, t.State, t.ProducerID, t.Coordinator},
-			t.ProducerEpoch, t.TimeoutMillis, t.StartTimestamp, map[string][]int32{}, NewProblem(t.Err, ""),
+			t.ProducerEpoch, t.TimeoutMillis, t.StartTimestamp, map[string][]int32{}, NewProblem(t.Err, ""), Diagnosed{},
 		}
 		for _, topic := range t.Topics.Sorted() {
 			d.Partitions[topic.Topic] = topic.Partitions

@@ -132,7 +132,7 @@ func stateClass(state string) string {
 	switch strings.ToLower(state) {
 	case "stable", "completecommit", "leader", "follower", "active", "online", "allow", "healthy", "ok":
 		return "good"
-	case "preparingrebalance", "completingrebalance", "assigning", "reconciling", "notready", "ongoing", "preparecommit", "prepareabort", "under-replicated", "follower silent", "warning", "behind":
+	case "preparingrebalance", "completingrebalance", "assigning", "reconciling", "notready", "ongoing", "preparecommit", "prepareabort", "under-replicated", "follower silent", "warning", "diagnosis", "behind":
 		return "busy"
 	case "dead", "fenced", "offline", "deny", "not healthy", "problem", "down", "not answering":
 		return "bad"

@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/console/expression"
+	"ottla/internal/facts"
 )
 
 func TestLibrariesAreUnchanged(t *testing.T) {
@@ -136,7 +137,7 @@ func TestRatesAndLagHistory(t *testing.T) {
 	first, second := take(10, 5, 100, -1), take(15, 8, 150, 9000, 7)
 	first.follow(nil)
 	second.follow(first)
-	if rate, lags := second.rates["t"], second.groupLags["g"]; rate.Text != "at least 10" || !slices.Equal(lags, []lagPoint{{10, 5}, {15, 8}}) {
+	if rate, lags := second.rates["t"], second.groupLags["g"]; rate.Text != "at least 10" || !slices.Equal(lags, facts.LagSeries{{Unix: 10, Lag: 5}, {Unix: 15, Lag: 8}}) {
 		t.Errorf("rate %v, lags %v", rate, lags)
 	}
 }
@@ -145,7 +146,7 @@ func TestUnknownLagIsNamedAndNotPlotted(t *testing.T) {
 	g := &client.GroupSummary{Lag: client.UnknownLag, TopicLags: map[string]int64{"t": client.UnknownLag}}
 	s := &snapshot{Summary: &client.Summary{Lag: client.UnknownLag, Groups: map[string]*client.GroupSummary{"g": g}}}
 	s.follow(nil)
-	row := groupTable(s, func(g *client.GroupSummary) (int64, bool) { return g.Lag, true }).rows[0]
+	row := groupTable(s, func(_ string, g *client.GroupSummary) (int64, bool) { return g.Lag, true }).rows[0]
 	if row[3].Text != "unknown" || s.lags != nil || s.groupLags["g"] != nil {
 		t.Error(row, s.lags, s.groupLags)
 	}

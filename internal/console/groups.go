@@ -13,12 +13,12 @@ import (
 )
 
 // groupTable lists the groups for which lagOf returns true.
-func groupTable(s *snapshot, lagOf func(*client.GroupSummary) (int64, bool)) *tableData {
+func groupTable(s *snapshot, lagOf func(name string, g *client.GroupSummary) (int64, bool)) *tableData {
 	table := newTableData("GROUP", "TYPE", "STATE", "#LAG")
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
 		g := s.Groups[name]
-		if lag, listed := lagOf(g); listed {
-			shown := emptyCell
+		if lag, listed := lagOf(name, g); listed {
+			shown := emptyCell.unknownIf(g.LacksCommits())
 			if len(g.TopicLags) > 0 || lag == client.UnknownLag {
 				shown = lagCell(lag)
 			}
@@ -38,34 +38,45 @@ func missingGroups(possible bool) []string {
 func (v *visit) groups() {
 	v.searchBy(rowFilter)
 	v.withSnapshot(func(s *snapshot) {
-		v.add("", nil, v.table(groupTable(s, func(g *client.GroupSummary) (int64, bool) { return g.Lag, true }))).Warnings = missingGroups(s.LacksGroups)
+		v.add("", nil, v.table(groupTable(s, func(_ string, g *client.GroupSummary) (int64, bool) { return g.Lag, true }))).Warnings = missingGroups(s.LacksGroups)
 	})
 }
 
 func (v *visit) group() {
 	v.page.Title = v.name
 	v.offer("reset-offsets", "delete-group")
-	v.withSnapshot(func(s *snapshot) {
-		if g := s.Groups[v.name]; g != nil && len(g.TopicLags) > 0 {
-			v.add("", nil).Plots = []plot{lagPlot(s.groupLags[v.name], lagCell(g.Lag))}
+	v.live()
+	plots := v.add("", nil)
+	var lag client.GroupLag
+	v.addPanel("Lag", hint("group lag", v.name), func(c *call) error {
+		lags, err := client.Lags(c.ctx, c.kafka, []string{c.name})
+		if err != nil {
+			return err
 		}
+		c.diagnoser().Lags(c.ctx, lags)
+		lag = lags[0]
+		if c.check("group "+c.name, lag.Error) {
+			c.showLag(lag)
+			plots.Plots = v.groupPlots(lag)
+		}
+		return nil
 	})
-	v.addPanel("Lag", hint("group lag", v.name), (*call).showLag)
 	v.addPanel("Members", hint("group describe", v.name), (*call).showMembers)
+	v.showDiagnoses(lag.Diagnosed)
+	v.showEvents("Events", lag.Diagnosed)
 }
 
-func (c *call) showLag() error {
-	lags, err := client.Lags(c.ctx, c.kafka, []string{c.name})
-	if err != nil || !c.check("group "+c.name, lags[0].Error) {
-		return err
-	}
-	g := lags[0]
+func totalLagCell(g client.GroupLag) cell {
+	return lagCell(g.RetainedLag).atLeastIf(g.Unknown > 0).unknownIf(g.IsUnknown())
+}
+
+func (c *call) showLag(g client.GroupLag) {
 	if g.Type == client.ShareGroup {
 		c.shareTabs()
 	}
-	total, age := lagCell(g.RetainedLag).atLeastIf(g.Unknown > 0), ageCell(&g.LagSeconds).atLeastIf(g.Unknown+g.BeyondEnd+g.UnknownAge > 0)
+	total, age := totalLagCell(g), ageCell(&g.LagSeconds).atLeastIf(g.Unknown+g.BeyondEnd+g.UnknownAge > 0)
 	if g.Uncommitted == len(g.Partitions) {
-		total, age = emptyCell, emptyCell
+		age = emptyCell
 	}
 	c.addFacts([]fact{{"TYPE", textCell(g.Type)}, {"STATE", stateCell(g.State)}, {"LAG", total}, {"AGE", age}})
 	if g.BeyondEnd > 0 {
@@ -77,12 +88,15 @@ func (c *call) showLag() error {
 	if g.Unknown > 0 {
 		c.addText("partitions whose end is unknown: %d (the real lag may be higher)", g.Unknown)
 	}
+	if g.Blocked > 0 {
+		c.addText("records behind an open transaction: %d (they are in the lag, but read_committed cannot read them yet)", g.Blocked)
+	}
 	if g.Uncommitted > 0 {
 		c.addText("partitions without a commit: %d (their records are not in the lag)", g.Uncommitted)
 	}
 	if len(g.Partitions) == 0 {
 		c.addText("no partitions")
-		return nil
+		return
 	}
 	t := newTableData("TOPIC", "#PARTITION", "#COMMITTED", "#END", "#LAG", "#AGE", "MEMBER", "CLIENT", "HOST")
 	for _, p := range g.Partitions {
@@ -95,7 +109,6 @@ func (c *call) showLag() error {
 			ageCell(p.LagSeconds).unknownIf(p.Committed != nil && p.LagSeconds == nil), textCell(p.Member), textCell(p.ClientID), textCell(p.Host))
 	}
 	c.addTable(t)
-	return nil
 }
 
 func (c *call) showMembers() error {

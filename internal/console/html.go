@@ -95,7 +95,7 @@ func (s stat) html() g.Node {
 }
 
 func (p plot) html() g.Node {
-	return h.Figure(h.FigCaption(g.Text(p.Title), h.Span(g.Text(p.Latest))), h.Div(h.Data("plot", p.Data)))
+	return h.Figure(h.FigCaption(g.Text(p.Title), h.Span(g.Text(p.Latest))), h.Div(h.Data("plot", p.Data), g.If(p.Marks != "", h.Data("marks", p.Marks))))
 }
 
 func (b block) html(syntax string) g.Node {
@@ -103,7 +103,9 @@ func (b block) html(syntax string) g.Node {
 	case b.Table != nil:
 		return b.Table.html()
 	case b.State != "":
-		return h.P(h.Class("finding"), stateCell(b.State).content(), h.Span(shown(b.Text)))
+		return h.P(h.Class("finding"), stateCell(b.State).content(), h.Span(shown(b.Text),
+			g.If(b.Advice != "", h.Small(shown(b.Advice))), g.If(b.Command != "", h.Code(shown(b.Command))),
+		))
 	case b.Facts == nil && (b.Text == "" || syntax == "" && !strings.Contains(b.Text, "\n")):
 		return h.P(h.Class("bar"), shown(cmp.Or(b.Text, "None.")))
 	case b.Facts != nil:

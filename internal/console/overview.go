@@ -27,7 +27,7 @@ func (v *visit) overview() {
 			p.Plots = v.loadPlots()
 		}
 		if len(s.Groups) > 0 {
-			p.Plots = append(p.Plots, lagPlot(s.lags, lagCell(s.Lag).atLeastIf(s.LacksOffsets)))
+			p.Plots = append(p.Plots, v.totalLagPlot(s))
 		}
 	})
 	if operator {
@@ -61,7 +61,7 @@ func (v *visit) stats(s *snapshot) []stat {
 	}
 	stats = append(stats,
 		stat{"Groups", numberCell(len(s.Groups)).atLeastIf(s.LacksGroups).Text, Path + "groups", false},
-		stat{"Records of lag", lagCell(s.Lag).atLeastIf(s.LacksOffsets).Text, Path + "groups?sort=-LAG", false},
+		stat{"Records of lag", lagCell(s.Lag).atLeastIf(s.LacksOffsets || s.LacksCommits()).Text, Path + "groups?sort=-LAG", false},
 	)
 	return append(stats, bucketStats(s.Bucket, stale || s.Offline > 0)...)
 }

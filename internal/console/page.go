@@ -75,8 +75,10 @@ type block struct {
 	Text string
 	// State, if set, is shown as a tag before the Text.
 	State string
-	Facts []fact
-	Table *table
+	// Advice and Command follow a Text with a State.
+	Advice, Command string
+	Facts           []fact
+	Table           *table
 }
 
 type fact struct {
@@ -157,6 +159,8 @@ type plot struct {
 	Latest string
 	// Data is JSON: the names of the lines, their unit, and uPlot's columns.
 	Data string
+	// Marks is empty, or a JSON list of times at which the plot has a vertical line.
+	Marks string
 }
 
 // unit says how a plot prints its values. console.js knows these names.
@@ -193,7 +197,7 @@ func newPlot[T any](title string, u unit, names []string, points []T, read func(
 		}
 	}
 	data, _ := json.Marshal(map[string]any{"names": names, "unit": u, "columns": columns}) // the numbers are finite
-	return plot{title, cmp.Or(strings.Join(latest, " · "), "no recent data"), string(data)}
+	return plot{Title: title, Latest: cmp.Or(strings.Join(latest, " · "), "no recent data"), Data: string(data)}
 }
 
 // brief writes a large number with a metric prefix, as the axes of a plot do.

@@ -25,6 +25,7 @@ var pages = []struct {
 	{"groups", "Groups", (*visit).groups, need{{acl.Describe, anyGroup}, {acl.Describe, theCluster}}},
 	{"group", "Groups", (*visit).group, nil},
 	{"group/letters", "Groups", (*visit).groupLetters, need{{acl.DescribeConfigs, theGroup}}},
+	{"clients", "Clients", (*visit).clients, nil},
 	{"schemas", "Schemas", (*visit).schemas, need{{acl.Describe, anyTopic}}},
 	{"subject", "Schemas", (*visit).subject, nil},
 	{"transactions", "Transactions", (*visit).transactions, need{{acl.Describe, anyTxn}, {acl.Describe, theCluster}}},

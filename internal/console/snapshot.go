@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/facts"
 )
 
 // snapshot is the summary that one user may see, with what follows from that user's
@@ -18,11 +19,9 @@ type snapshot struct {
 	*client.Summary
 	at, until time.Time       // it is shown again until then
 	rates     map[string]cell // records per second, of the topics in both snapshots
-	lags      []lagPoint      // of all groups
-	groupLags map[string][]lagPoint
+	lags      facts.LagSeries // of all groups
+	groupLags map[string]facts.LagSeries
 }
-
-type lagPoint struct{ unix, lag int64 }
 
 const (
 	// snapshotLife is how long a snapshot is shown again, while a user sorts and filters.
@@ -118,7 +117,7 @@ func (s *snapshot) trustMetadata() {
 // follow computes what needs two snapshots. last is nil for the first.
 func (s *snapshot) follow(last *snapshot) {
 	last = cmp.Or(last, &snapshot{Summary: &client.Summary{}})
-	s.rates, s.groupLags = map[string]cell{}, map[string][]lagPoint{}
+	s.rates, s.groupLags = map[string]cell{}, map[string]facts.LagSeries{}
 	for name, t := range s.Topics {
 		before := last.Topics[name]
 		if before == nil || !s.at.After(last.at) {
@@ -143,18 +142,9 @@ func (s *snapshot) follow(last *snapshot) {
 
 // extend returns a copy of the last points of a history, and one new point.
 // An unknown lag adds none.
-func (s *snapshot) extend(history []lagPoint, lag int64, keep int) []lagPoint {
+func (s *snapshot) extend(history facts.LagSeries, lag int64, keep int) facts.LagSeries {
 	if lag == client.UnknownLag {
 		return history
 	}
-	return slices.Concat(history[max(0, len(history)-keep):], []lagPoint{{s.at.Unix(), lag}})
-}
-
-// lagPlot takes the present lag too, because the history lacks an unknown one.
-func lagPlot(history []lagPoint, now cell) plot {
-	drawn := newPlot("Lag, records", plainUnit, []string{"lag"}, history, func(p lagPoint) (time.Time, []float64) {
-		return time.Unix(p.unix, 0), []float64{float64(p.lag)}
-	})
-	drawn.Latest = "lag " + now.Text
-	return drawn
+	return slices.Concat(history[max(0, len(history)-keep):], facts.LagSeries{{Unix: s.at.Unix(), Lag: lag}})
 }

@@ -34,6 +34,12 @@ func (v *visit) topicMessages() {
 		return
 	}
 	v.messages()
+	if len(v.r.Form) == 1 { // the first look at the topic, and not each step of a search
+		v.addPanel("", "", func(c *call) error {
+			c.diagnoseTopic()
+			return nil
+		})
+	}
 }
 
 func (v *visit) topicPartitions() {
@@ -52,26 +58,16 @@ func (v *visit) topicConfig() {
 	v.addPanel("", hint("topic config --doc", v.name), (*call).showTopicConfigs)
 }
 
-func (v *visit) topicClients() {
-	v.topicTabs()
-	v.withSnapshot(func(s *snapshot) {
-		v.add("Groups", nil, v.table(groupTable(s, func(g *client.GroupSummary) (int64, bool) {
-			lag, reads := g.TopicLags[v.name]
-			return lag, reads
-		}))).Warnings = missingGroups(s.LacksOffsets)
-	})
-	if v.may(readTopic) {
-		v.addPanel("Producers", hint("topic producers", v.name), (*call).showProducers)
-	}
-}
-
 func (c *call) showPartitions() error {
 	describe := client.DescribePartitions
 	if c.may(readTopicConfigs) {
 		describe = client.DescribeTopics
 	}
 	topics, err := describe(c.ctx, c.kafka, []string{c.name})
+	c.diagnoser().Topics(c.ctx, topics)
 	for _, topic := range topics {
+		c.showDiagnoses(topic.Diagnosed)
+		c.showEvents("Events", topic.Diagnosed)
 		if !c.checkTopic(topic.Name, topic.Error) {
 			continue
 		}

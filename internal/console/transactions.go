@@ -72,7 +72,10 @@ func (c *call) showTxn() error {
 		return err
 	}
 	t := newTableData("TRANSACTIONAL-ID", "STATE", "#PRODUCER", "#EPOCH", "#COORDINATOR", "#TIMEOUT", "STARTED", "PARTITIONS")
+	client.DiagnoseTxns(c.ctx, c.kafka, all)
 	for _, x := range all {
+		c.showDiagnoses(x.Diagnosed)
+		c.showEvents("Events", x.Diagnosed)
 		if c.check("transactional id "+x.ID, x.Error) {
 			timeout := time.Duration(x.TimeoutMs) * time.Millisecond
 			t.add(linkCell("transaction", x.ID), stateCell(x.State), numberCell(x.ProducerID), numberCell(x.ProducerEpoch), brokerCell(x.Coordinator),

@@ -36,7 +36,7 @@ func TestStreamsInACluster(t *testing.T) {
 	app.write()
 	app.awaitOutput()
 	app.ottla("group config counter --set ottla.streams.warmup.ms=1", "altered")
-	app.ottla("group describe counter", `Stable .* 1_\d - - .* 1_\d - -$`)
+	app.ottla("group describe counter", `Stable .* 1_\d - - .* 1_\d - -($| (latest|no) events)`)
 	app.write()
 	app.awaitOutput()
 	a.kill()

@@ -18,6 +18,22 @@ function size(bytes) {
 const bytesAxis = { size: 76, incrs: Array.from({ length: 48 }, (_, i) => 2 ** i), values: (_, ticks) => ticks.map(size) };
 const bytesLine = { value: (_, bytes) => (bytes == null ? '--' : size(bytes)) };
 
+// drawMarks draws a dashed vertical line at each of the times that the chart shows.
+function drawMarks(chart, times, strokeStyle) {
+  const { ctx, bbox, scales } = chart;
+  ctx.save();
+  Object.assign(ctx, { strokeStyle, lineWidth: devicePixelRatio });
+  ctx.setLineDash([4, 4]);
+  ctx.beginPath();
+  for (const time of times.filter((t) => t >= scales.x.min && t <= scales.x.max)) {
+    const x = chart.valToPos(time, 'x', true);
+    ctx.moveTo(x, bbox.top);
+    ctx.lineTo(x, bbox.top + bbox.height);
+  }
+  ctx.stroke();
+  ctx.restore();
+}
+
 function drawPlots() {
   const color = (name) => getComputedStyle(document.body).getPropertyValue(name);
   const axis = { stroke: color('--faint'), grid: { stroke: color('--line'), width: 1 }, ticks: { show: false } };
@@ -33,6 +49,7 @@ function drawPlots() {
     charts.push(new uPlot({
       width: place.clientWidth,
       height: 160,
+      hooks: { draw: [(chart) => drawMarks(chart, JSON.parse(place.dataset.marks ?? '[]'), color('--second'))] },
       scales: {
         x: { range: (_, min, max) => [Math.min(min, columns[0].at(-1) - 120), Math.min(max, columns[0].at(-1))] },
         y: { range: (_, min, max) => [0, max * 1.1 || 1] },

@@ -43,7 +43,7 @@ var warningCommands = map[client.WarningCode]string{
 
 // excusedCommands has the other commands, by the reason why they need no warning.
 var excusedCommands = map[string]string{
-	"it changes nothing in a cluster": `acl explain, acl list, broker drained, bucket points, bucket verify, client list, client metrics,
+	"it changes nothing in a cluster": `acl explain, acl list, broker drained, bucket points, bucket verify, client list, client metrics, client top,
 		cluster certs, cluster health, cluster info, cluster log-dirs, config describe, config docs, config list, config unused,
 		debug bundle, delay describe, doctor, export, get, group describe, group lag, group list, login, logout, migrate check, mirror check,
 		mirror status, mirror verify, profile create, profile delete, profile list, profile show, profile use, quorum describe,

@@ -93,6 +93,7 @@ func TestOutput(t *testing.T) {
 	delete(r.fields, "ottla quorum unregister .observers[].listeners[] string")
 	// Plans of moves warn only if the disk of this machine is nearly full.
 	maps.DeleteFunc(r.fields, func(field string, _ bool) bool { return warningOfMoves.MatchString(field) })
+	maps.DeleteFunc(r.fields, func(field string, _ bool) bool { return observedField.MatchString(field) })
 	checkList(t, "json.txt", r.fields)
 	for entry := range readList(t, "metrics.txt") {
 		if _, err := os.Stat("/proc/self/io"); err != nil && strings.Contains(entry, "_linux_") {

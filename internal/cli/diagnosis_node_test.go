@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/testkit/clienttest"
+)
+
+// The group first rests before a marker, and then stops committing. Its client id tries to clear the terminal.
+func TestDiagnosisOfAStuckGroup(t *testing.T) {
+	clienttest.OnNodes(t, 1, func(r *clienttest.Rig) {
+		r.Create("orders", 1, "retention.ms=1200000")
+		producer := r.NewClient(kgo.TransactionalID("import"), kgo.ClientID("shop"))
+		r.Check(nil, producer.BeginTransaction())
+		r.Write(producer, "orders", 0, "a=1")
+		r.Check(nil, producer.EndTransaction(r.Context(), kgo.TryCommit))
+		consumer := r.NewClient(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(), kgo.ClientID("worker\x1b[2J"))
+		records := consumer.PollFetches(r.Context()).Records()
+
+		dial := r.Net.Host("operator").Dial
+		expect := func(command string, want ...string) string {
+			r.Helper()
+			code, out, errs := run(r.T, Streams{Env: []string{BootstrapEnv + "=n1:9092"}, Dial: dial}, strings.Fields(command)...)
+			for _, text := range want {
+				if code != ExitOK || !strings.Contains(out+errs, text) || strings.Contains(out+errs, "\x1b") || strings.Contains(out, "diagnosis:") {
+					r.Errorf("%s: want %q, got exit %d\n%s%s", command, text, code, out, errs)
+				}
+			}
+			return errs
+		}
+		expect("group lag billing", "lag unknown", "[no_commits]")
+		r.Check(nil, consumer.CommitRecords(r.Context(), records...))
+		clienttest.Elapse(17 * time.Minute)
+		if errs := expect("group lag billing", "lag 1"); errs != "" {
+			r.Errorf("a marker is diagnosed: %s", errs)
+		}
+
+		r.Write(r.Kafka, "orders", 0, "b=2")
+		clienttest.Elapse(17 * time.Minute)
+		expect("group lag billing", "has not moved for 17 minutes", "$ ottla consume orders -p 0 -o 1 -n 1", "[retention_near]")
+		expect("group lag billing --format json", `"code": "stuck"`, `"history"`)
+		expect("group describe billing", "member_joined", "[stuck]")
+		expect("topic describe orders", "topic_created", "worker")
+		expect("txn describe import", "producer_started", "shop")
+		expect("client top", "worker")
+
+		scraper := http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
+		resp, err := scraper.Get("http://n1:9644/metrics")
+		r.Check(nil, err)
+		defer resp.Body.Close()
+		metrics, _ := io.ReadAll(resp.Body)
+		for _, code := range []string{"stuck", "retention_near"} {
+			if !strings.Contains(string(metrics), `ottla_group_diagnosis{code="`+code+`",group="billing"} 1`) {
+				r.Errorf("no series for %s", code)
+			}
+		}
+	}, "ottla.http.listener=:9644")
+}
+
+func TestDescribeWithAnApplicationsRights(t *testing.T) {
+	a := securedCluster(t)
+	a.step(execute, `
+topics: [{name: a, configs: {retention.ms: unlimited}}, {name: b}, {name: hidden}]
+users: [{name: ann, passwordEnv: OTHER}]
+acls: [{principal: ann, topic: a, allow: [all]}, {principal: ann, topic: b, allow: [write]}]`, 0, "")
+	ann := applying{t, a.flags + " -X sasl.username=ann -X sasl.password=secret", a.env}
+	ann.step("topic describe a b", "", 0, "retention.ms=-1 .* b id .* LEADER .* topic b: The configs are not shown")
+	ann.step("topic describe hidden -X client.id=reporter", "", 1, "TOPIC_AUTHORIZATION_FAILED")
+	ann.step("client top", "", 0, "reporter .* lacks the right DESCRIBE on the topic hidden")
+}
