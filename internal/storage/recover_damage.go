@@ -113,15 +113,18 @@ func (r *recovery) passDamage(s *segment, scan *logfile.Scanner) (next int64, cu
 // they are kept in a separate file, which Kafka and Ottla ignore.
 func (r *recovery) cutTail(s *segment, scan *logfile.Scanner, find *resync, pos int64, found bool) error {
 	l := r.log
-	batches, last, kept := 0, logfile.NoOffset, ""
-	if found {
-		var err error
-		if batches, last, err = r.countBatches(s, scan.File, find, pos); err != nil {
-			return err
-		}
-		if kept, err = r.keepBytes(s, scan); err != nil {
-			return err
-		}
+	if !found {
+		l.env.log.Info("cutting the end of a log that was not flushed; an unfinished write is normal after a crash", "file", l.logFile(s),
+			"segment", s.base, "position", scan.Pos, "bytes", s.size-scan.Pos, "offset", l.end, "reason", scan.Err)
+		return r.cutFile(s, scan.Pos)
+	}
+	batches, last, err := r.countBatches(s, scan.File, find, pos)
+	if err != nil {
+		return err
+	}
+	kept, err := r.keepBytes(s, scan)
+	if err != nil {
+		return err
 	}
 	l.env.log.Error("cutting the end of a log that was not flushed", "file", l.logFile(s), "segment", s.base, "position", scan.Pos,
 		"bytes", s.size-scan.Pos, "offset", l.end, "sound batches behind", batches, "their last offset", last, "kept in", kept, "reason", scan.Err)
