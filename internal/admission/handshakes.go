@@ -2,6 +2,7 @@ package admission
 
 import (
 	"fmt"
+	"io"
 	"runtime"
 	"sync"
 	"time"
@@ -27,6 +28,8 @@ type Handshakes struct {
 	now        func() time.Time
 
 	mu sync.Mutex
+	// first is the time of the first handshake.
+	first time.Time
 	// late counts the handshakes that have waited for longWait, and abandoned those of them whose clients have left.
 	late, abandoned int
 	// lateSince is the start of both counts. It follows a pause of keepLate.
@@ -37,8 +40,7 @@ const (
 	// longWait is far below the 10 s after which the least patient Kafka clients give up a connection.
 	longWait = 2 * time.Second
 	keepLate = time.Minute
-	// Health fails while clients keep giving up: so many have, and the last one so recently. A few
-	// give up at every slow start, because they connect before the node accepts connections.
+	// Health fails while clients keep giving up: so many have, and the last one so recently.
 	manyAbandoned, stillAbandoning = 10, 15 * time.Second
 )
 
@@ -47,19 +49,27 @@ func NewHandshakes(p Processors, now func() time.Time) *Handshakes {
 	return &Handshakes{processors: p, firstSteps: make(chan struct{}, cap(p)), now: now}
 }
 
-// worthBeginning decides on a handshake at the head of the queue. It is asked for each part of the ClientHello.
+// admit decides on a handshake at the head of the queue. It is asked for each part of the ClientHello,
+// with the results of peerState.
 //
 // If clients give up in the queue, those right behind them are about to give up too. The node
 // would then sign only for clients that leave before their login ends. So it closes the late
 // ones at no cost, and they try again with a new timeout.
-func (h *Handshakes) worthBeginning(s *Socket) bool {
-	quiet, left := peerState(s.Conn)
-	if max(quiet, s.Delay()) < longWait {
-		return !left
-	}
+func (h *Handshakes) admit(s *Socket, quiet time.Duration, left bool) error {
+	delay := s.Delay()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := h.now()
+	if h.first.IsZero() {
+		h.first = now
+	}
+	quiet = min(quiet, now.Sub(h.first).Abs()) // before that, the client has waited for the node's start
+	if max(quiet, delay) < longWait {
+		if left {
+			return io.EOF
+		}
+		return nil
+	}
 	if now.Sub(h.lastLate).Abs() >= keepLate {
 		h.late, h.abandoned, h.lateSince = 0, 0, now
 	}
@@ -71,7 +81,10 @@ func (h *Handshakes) worthBeginning(s *Socket) bool {
 		h.abandoned++
 		h.lastAbandoned = now
 	}
-	return now.Sub(h.lastAbandoned).Abs() >= longWait
+	if now.Sub(h.lastAbandoned).Abs() < longWait {
+		return ErrOverloaded
+	}
+	return nil
 }
 
 // Warnings returns a finding for a minute after a handshake has had to wait for long.

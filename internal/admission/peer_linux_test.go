@@ -49,7 +49,7 @@ func TestNoHandshakeBeginsForAClientThatLeaves(t *testing.T) {
 		{longWait, time.Minute, false, true},
 	} {
 		now = now.Add(step.pause)
-		if err := begin(step.waited, step.leaves); errors.Is(err, ErrOverloaded) == step.begins {
+		if err := begin(step.waited, step.leaves); (err == nil) != step.begins {
 			t.Errorf("step %d: %v", i, err)
 		}
 	}
@@ -65,4 +65,18 @@ func TestNoHandshakeBeginsForAClientThatLeaves(t *testing.T) {
 	wantProblem("while clients give up", true)
 	now = now.Add(stillAbandoning)
 	wantProblem("afterwards", false)
+}
+
+func TestWaitForTheStartIsNoOverload(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	h := NewHandshakes(make(Processors, 1), func() time.Time { return now })
+	for _, left := range []bool{true, false} {
+		if err := h.admit(h.Wrap(nil), time.Minute, left); errors.Is(err, ErrOverloaded) || h.Warnings(1, "SSL") != nil {
+			t.Errorf("a client from before the start: %v, %v", err, h.Warnings(1, "SSL"))
+		}
+	}
+	now = now.Add(longWait)
+	if err := h.admit(h.Wrap(nil), time.Minute, true); !errors.Is(err, ErrOverloaded) {
+		t.Errorf("a client that has waited after the start: %v", err)
+	}
 }

@@ -107,8 +107,9 @@ func (s *Socket) awaitProcessor() error {
 		if !s.take(s.queue.firstSteps) {
 			return net.ErrClosed
 		}
-		if !s.queue.worthBeginning(s) {
-			return ErrOverloaded
+		quiet, left := peerState(s.Conn)
+		if err := s.queue.admit(s, quiet, left); err != nil {
+			return err
 		}
 	}
 	if !s.take(s.queue.processors) {
