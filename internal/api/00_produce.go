@@ -237,7 +237,7 @@ func (c *produceCall) write(r *Request, result *protocol.ProduceResponsePartitio
 		return err
 	}
 	result.BaseOffset, result.LogAppendTimeMillis, result.LogStartOffset = appended.BaseOffset, appended.LogAppendTime, appended.LogStart
-	partition.SampleWrite(r.Received, appended.BaseOffset, batch.MaxTimestamp())
+	partition.SampleWrite(r.Received, appended.BaseOffset)
 	r.Session.activity.Wrote(activity.Write{
 		Topic: partition.TopicPartition().Topic, Version: c.version, Bytes: len(batch),
 		TimestampMs: batch.MaxTimestamp(), ProducerID: batch.ProducerID(), Sequence: batch.BaseSequence(),

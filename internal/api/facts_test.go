@@ -239,10 +239,6 @@ func TestEventsOfTopic(t *testing.T) {
 		ask[*kmsg.DeleteRecordsResponse](x, 2, &kmsg.DeleteRecordsRequest{
 			TimeoutMillis: 1000, Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: "a", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 3}}}},
 		})
-		p, _ := x.h.Replicas.Partition("a", 0)
-		if e, found := p.Expired(); found {
-			t.Errorf("retention is blamed for DeleteRecords: %+v", e)
-		}
 		for _, offset := range []int64{1, 5, math.MaxInt64, 5} {
 			ask[*kmsg.FetchResponse](x, 12, fetchOf(12, fetchPart{topic: "a", offset: offset}))
 			advanceClock(time.Second)

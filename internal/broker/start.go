@@ -129,7 +129,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	n.background.Go(func() { n.watchKeytabs(running) })
 	n.background.Go(func() { n.checkNamespace(running) })
 	n.background.Go(func() { n.sampleLags(running) })
-	n.background.Go(func() { n.watchRetention(running) })
+	n.storage.NotifyRetention(n.recordRetention)
 	n.startBalancing(running)
 	n.background.Go(func() { n.replication.SettleOldCopies(running, n.replicas) })
 	n.background.Go(func() { n.reconcileVoter(running) })

@@ -33,7 +33,7 @@ type Event struct {
 	PollIntervalMs int64 `json:"poll_interval_ms,omitempty"`
 	// Offsets is set for the kinds that say so.
 	Offsets Offsets `json:"offsets,omitzero"`
-	// Newest is the timestamp of one of the last batches that retention has deleted, if the node knows one.
+	// Newest is the largest timestamp in the last segment that retention has deleted.
 	Newest time.Time `json:"newest,omitzero"`
 	// Right is what a denied user lacks.
 	Right Right `json:"right,omitzero"`

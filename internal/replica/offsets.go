@@ -176,7 +176,7 @@ func (p *Partition) incrementStart(offset int64) error {
 	p.awaitPromotion()
 	p.beginWrite()
 	p.mu.Unlock()
-	err := p.moveStart(offset)
+	err := p.Log().IncrementStartOffset(offset)
 	p.mu.Lock()
 	p.endWrite()
 	p.mu.Unlock()

@@ -91,7 +91,6 @@ type Partition struct {
 	handedOver bool
 	// handedOverAt is the log end at that time.
 	handedOverAt int64
-	knownStart   knownStart
 	// appending counts the changes of the log that are in flight.
 	appending int
 	// idle is closed when appending falls to 0. It is nil unless somebody waits for that.

@@ -77,7 +77,7 @@ func (p *Partition) readEvicted(r *Read, o ReadOptions) (err error) {
 // RaiseStart moves the log start up, at most to the high watermark. Unlike DeleteRecords it
 // works on followers, and with every cleanup.policy.
 func (p *Partition) RaiseStart(to int64) error {
-	if err := p.moveStart(min(to, p.hw.Load())); err != nil {
+	if err := p.Log().IncrementStartOffset(min(to, p.hw.Load())); err != nil {
 		return err
 	}
 	p.wake(ReadUncommitted)

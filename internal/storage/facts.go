@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"fmt"
 	"math"
 
 	"ottla/internal/config"
@@ -138,4 +139,22 @@ func (l *Log) compactionFacts(c *config.Topic, p *facts.Partition, segments []se
 		f.Waits = facts.WaitsForRatio
 	}
 	return f
+}
+
+// NotifyRetention sets the function that CheckRetention calls for each log whose start it moves. It holds no
+// lock of that log meanwhile.
+func (m *Manager) NotifyRetention(f func(facts.Event)) { m.onRetention.Store(&f) }
+
+// RetentionEvent describes a move of the log start by retention. newestMs is the largest timestamp in the
+// last part that it has deleted.
+func (l *Log) RetentionEvent(from, to, newestMs int64, byTime bool) facts.Event {
+	c := l.config.Load()
+	e := facts.Event{
+		Kind: facts.RetentionBySize, Detail: fmt.Sprintf("retention.bytes is %d", c.RetentionBytes),
+		Offsets: facts.Offsets{Topic: l.tp.Topic, Partition: l.tp.Partition, From: from, To: to}, Newest: facts.Millis(newestMs),
+	}
+	if byTime {
+		e.Kind, e.Detail = facts.RetentionByTime, fmt.Sprintf("retention.ms is %d", c.RetentionMs)
+	}
+	return e
 }

@@ -1,7 +1,9 @@
 package storage
 
 import (
+	"fmt"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -76,5 +78,19 @@ func TestFactsOfCompaction(t *testing.T) {
 		if got := o.Facts().Compaction; got.Waits != want {
 			t.Errorf("got %+v, want it to wait for %q", got, want)
 		}
+	}
+}
+
+func TestRetentionNamesItsRule(t *testing.T) {
+	o := newLogTest(t, func(o *Options) { perSegment(o); o.Default.RetentionMs, o.Default.RetentionBytes = 3_600_000, 3*69 })
+	var got []string
+	o.m.NotifyRetention(func(e facts.Event) { got = append(got, fmt.Sprint(e.Kind, " ", e.Offsets.From, e.Offsets.To)) })
+	o.fill(5)
+	o.startAfterRetention()
+	o.startAfterRetention()
+	o.time.ms += 2 * 3_600_000
+	o.startAfterRetention()
+	if want := []string{"retention_by_size 0 2", "retention_by_time 2 5"}; !slices.Equal(got, want) {
+		t.Errorf("the events are %q, want %q", got, want)
 	}
 }

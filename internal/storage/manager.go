@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/facts"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 )
@@ -30,6 +31,8 @@ type Manager struct {
 	mark        incompleteMark
 	// bufferAllowed is true if appends may wait in the buffer; see AllowBuffer.
 	bufferAllowed atomic.Bool
+	// onRetention is the function that NotifyRetention has set, or nil.
+	onRetention atomic.Pointer[func(facts.Event)]
 
 	mu     sync.Mutex
 	logs   map[logfile.PartitionKey]*Log
@@ -437,7 +440,10 @@ func (m *Manager) CheckRetention() (int, error) {
 	err := m.eachDir(func(d *dir) error {
 		var failed error
 		for _, l := range m.list(d) {
-			_, err := l.retireSegments()
+			moved, err := l.retireSegments()
+			if notify := m.onRetention.Load(); notify != nil && moved != nil {
+				(*notify)(*moved)
+			}
 			if err = cmp.Or(err, l.rollForUpload(l.overstays)); err != nil && !errors.Is(err, logfile.ErrClosed) {
 				failed = err
 			}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/facts"
 	"ottla/internal/iosched"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
@@ -43,37 +44,40 @@ func (l *Log) moveStart(to int64) {
 }
 
 // retireSegments moves the log start past the segments that retention.ms and
-// retention.bytes expire, and tells whether it moved. It changes no file, except
+// retention.bytes expire, and describes the move. It changes no file, except
 // that it creates a new active segment if all segments expire.
 //
 // Only whole segments below the high watermark expire, the oldest first. An empty
 // active segment is kept. So the log start never exceeds the committed offset (P11).
-func (l *Log) retireSegments() (bool, error) {
+func (l *Log) retireSegments() (moved *facts.Event, _ error) {
 	l.write.Lock()
 	defer l.write.Unlock()
 	if err := l.usable(); err != nil {
-		return false, err
+		return nil, err
 	}
 	now, configsKnown := l.env.expiry()
 	if !configsKnown {
-		return false, nil
+		return nil, nil
 	}
 	c := l.config.Load()
-	before := l.start
 	if !c.Delete || l.hasEvicted() { // then retention begins in the bucket
-		return false, nil
+		return nil, nil
 	}
 	n, err := l.expired(c, now)
 	if err != nil || n == 0 {
-		return false, err
+		return nil, err
 	}
 	if n == len(l.segments) {
 		if _, err := l.roll(l.end, c); err != nil {
-			return false, err
+			return nil, err
 		}
 	}
-	l.moveStart(l.segments[n].base)
-	return l.start > before, nil
+	if to := l.segments[n].base; to > l.start {
+		newest := l.newestMs(l.segments[n-1])
+		moved = new(l.RetentionEvent(l.start, to, newest, c.RetentionMs >= 0 && now-newest > c.RetentionMs))
+		l.moveStart(to)
+	}
+	return moved, nil
 }
 
 // KeepFrom sets the RetentionLimit of a mirrored topic. The limit is 0 until then. It stays 0 on a

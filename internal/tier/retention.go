@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"ottla/internal/activity"
-	"ottla/internal/facts"
 	"ottla/internal/tier/extent"
 )
 
@@ -15,13 +14,11 @@ import (
 func (l *leader) expire() error {
 	h := *l.claimed
 	r := l.retention(&h)
-	before, kind := r.start, facts.RetentionByTime
+	before, newest := r.start, int64(-1)
 	for len(h.Refs) > 0 {
 		first := h.Refs[0]
 		if r.expires(&first) {
-			if first.End > r.start && first.Time >= r.oldest {
-				kind = facts.RetentionBySize
-			}
+			newest = first.Time
 			r.start, r.excess = max(r.start, first.End), r.excess-first.Bytes
 			h.Refs, h.Dropped, h.CleanBytes = h.Refs[1:], h.Dropped+first.Extents, max(0, h.CleanBytes-first.Bytes)
 			continue
@@ -45,7 +42,7 @@ func (l *leader) expire() error {
 		}
 	}
 	if r.start > before {
-		e := l.partition.RetentionEvent(kind, before, r.start)
+		e := l.log().RetentionEvent(before, r.start, newest, newest < r.oldest)
 		l.options.Activity.Record(activity.Topic(e.Offsets.Topic), e)
 	}
 	if r.start == h.Start && h.Dropped == l.claimed.Dropped { // a repair can leave a Ref below the start
