@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/testkit/clienttest"
@@ -50,17 +51,37 @@ func TestDiagnosisOfAStuckGroup(t *testing.T) {
 		expect("txn describe import", "producer_started", "shop")
 		expect("client top", "worker")
 
-		scraper := http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
-		resp, err := scraper.Get("http://n1:9644/metrics")
-		r.Check(nil, err)
-		defer resp.Body.Close()
-		metrics, _ := io.ReadAll(resp.Body)
+		metrics := scrapeOf(r, "n1")
 		for _, code := range []string{"stuck", "retention_near"} {
-			if !strings.Contains(string(metrics), `ottla_group_diagnosis{code="`+code+`",group="billing"} 1`) {
+			if !strings.Contains(metrics, `ottla_group_diagnosis{code="`+code+`",group="billing"} 1`) {
 				r.Errorf("no series for %s", code)
 			}
 		}
 	}, "ottla.http.listener=:9644")
+}
+
+func scrapeOf(r *clienttest.Rig, host string) string {
+	scraper := http.Client{Transport: &http.Transport{DialContext: r.Net.Host("prometheus").Dial, DisableKeepAlives: true}}
+	resp, err := scraper.Get("http://" + host + ":9644/metrics")
+	r.Check(nil, err)
+	defer resp.Body.Close()
+	metrics, err := io.ReadAll(resp.Body)
+	r.Check(nil, err)
+	return string(metrics)
+}
+
+// Both groups have one coordinator, which therefore has to ask the other node for the size of one topic.
+func TestAlertBeforeRetentionBySize(t *testing.T) {
+	clienttest.OnNodes(t, 2, func(r *clienttest.Rig) {
+		for i, name := range []string{"a", "b"} {
+			r.PlaceOn(name, []int32{int32(i + 1)})
+			r.Write(r.Kafka, name, 0, clienttest.Fillers("key", 20)...)
+			r.Check(nil, r.Admin.CommitAllOffsets(r.Context(), name, kadm.OffsetsList{{Topic: name, LeaderEpoch: -1}}.Offsets()))
+		}
+		if metrics := scrapeOf(r, "n1") + scrapeOf(r, "n2"); strings.Count(metrics, `{code="retention_near"`) != 2 {
+			r.Error("not both groups are near retention")
+		}
+	}, "ottla.http.listener=:9644", "log.retention.bytes=1000")
 }
 
 func TestDescribeWithAnApplicationsRights(t *testing.T) {

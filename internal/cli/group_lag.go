@@ -65,12 +65,14 @@ func (a *App) printLags(lags []client.GroupLag) error {
 	return failures.result()
 }
 
-// explainLag shows the events only if something is wrong. 'group describe' always shows them.
+// explainLag shows the events only if something is wrong, or if the lag is older than the coordinator's
+// memory, so that the lack of a diagnosis says little. 'group describe' always shows them.
 func explainLag(w io.Writer, lag client.GroupLag) {
 	if lag.Blocked > 0 {
 		fmt.Fprintf(w, "\nrecords behind an open transaction: %d (they are in the lag, but read_committed cannot read them yet)\n", lag.Blocked)
 	}
-	if len(lag.Diagnoses) > 0 || lag.Error != nil && len(lag.Events) > 0 {
+	unwatched := lag.LagSeconds > lag.Now.Sub(lag.WatchedSince).Seconds()
+	if len(lag.Diagnoses) > 0 || unwatched || lag.Error != nil && len(lag.Events) > 0 {
 		writeEvents(w, lag.Diagnosed)
 	}
 	writeDiagnoses(w, lag.Diagnosed)

@@ -89,6 +89,7 @@ func (dg Diagnoser) openTxns(ctx context.Context, ends map[Partition]int64) map[
 	for _, t := range details {
 		if txn, ok := open[t.Topic][t.Partition]; ok && txn.First == t.FirstOffset {
 			txn.ID, txn.Client, txn.LastWrite = t.ID, t.Client, time.UnixMilli(max(t.LastWriteMs, t.StartMs))
+			txn.Started = facts.Millis(t.StartMs)
 			open[t.Topic][t.Partition] = txn
 		}
 	}

@@ -172,6 +172,11 @@ func TestTroubledGroups(t *testing.T) {
 			a.Topics[0].Open = map[int32]OpenTxn{0: {First: 580, End: 600, ID: "import", LastWrite: a.Now}}
 			a.run(10*time.Minute, a.idle)
 		}},
+		{"a long transaction that still writes", "open_transaction", "--lso", func(a *application) {
+			a.readIn(1, 20)
+			a.run(10*time.Minute, a.idle)
+			a.Topics[0].Open = map[int32]OpenTxn{0: {First: 580, End: 600, LastWrite: a.Now}}
+		}},
 		{"a slow consumer", "falling_behind", "reads 600 records a minute, and producers write 1200", func(a *application) { reads(a, 50) }},
 		{"a hot partition", "hot_partition falling_behind", "gets 90 %", func(a *application) {
 			a.Topics[0].Partitions = []facts.Partition{{RecordRate: 9, End: 600}, {Partition: 1, RecordRate: 1}}

@@ -25,6 +25,9 @@ func (g *Group) blocker(p Partition) (OpenTxn, bool) {
 func (g *Group) openTransactions(r *Result) {
 	for _, p := range g.Partitions {
 		if txn, waits := g.blocker(p); waits {
+			if waited := g.progress(p).Waited; txn.Started.IsZero() && waited >= settled { // the user may not describe the transaction
+				txn.Started = g.Now.Add(-waited)
+			}
 			r.openTransaction(g.Now, p.Topic, p.Partition, txn)
 		}
 	}

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -13,8 +14,8 @@ type OpenTxn struct {
 	// First is its first offset, and End the end of the partition.
 	First, End int64
 	// The other fields are zero if they are not known.
-	ID, Client string
-	LastWrite  time.Time
+	ID, Client         string
+	Started, LastWrite time.Time
 }
 
 // brief is how long a transaction may be open without a mention.
@@ -28,20 +29,20 @@ func (r *Result) openTransaction(now time.Time, topic string, partition int32, t
 		r.note(d)
 		return
 	}
-	idle := now.Sub(txn.LastWrite)
-	if idle < brief {
+	open := now.Sub(cmp.Or(txn.Started, txn.LastWrite))
+	if open < brief {
 		return
 	}
 	producer := "Its producer"
 	if txn.Client != "" {
 		producer += ", " + txn.Client + ","
 	}
-	d.Message += fmt.Sprintf(" %s last wrote %s ago.", producer, span(idle))
+	d.Message += fmt.Sprintf(" %s last wrote %s ago.", producer, span(now.Sub(txn.LastWrite)))
 	d.Remedy, d.Command = "They continue when the producer commits or aborts, or when transaction.timeout.ms has passed.", command("topic describe", topic, "--lso")
 	if txn.ID != "" {
 		d.Command = command("txn describe", txn.ID)
 	}
-	r.addOrNote(idle >= recent, d)
+	r.addOrNote(open >= recent, d)
 }
 
 // Transaction has the facts about a transactional id.
