@@ -216,7 +216,7 @@ func TestTextIsLimitedAndEscaped(t *testing.T) {
 	r.connect(text, text).RefusedIn("t", false, 9, facts.Refusal{Detail: text})
 	r.Record(Group("g"), facts.Event{Client: who(text, text), Detail: text, Reason: text, Member: text, Right: facts.Right{Resource: text}})
 	w := r.topic().Writers[0]
-	if got := fmt.Sprint(r.Events(Group("g")), w.Client, *w.Refusal); len(got) > 6000 || strings.ContainsAny(got, "\x1b\n\xff") {
+	if got := fmt.Sprint(r.Events(Group("g")), w.Client, *w.Refusal); len(got) > 6000 || strings.ContainsAny(got, "\x1b\n") || strings.Contains(got, "\xff") {
 		t.Errorf("%d bytes: %.200q", len(got), got)
 	}
 }
