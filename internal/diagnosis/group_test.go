@@ -204,6 +204,11 @@ func TestTroubledGroups(t *testing.T) {
 			a.Partitions[0].Retention.Ms = time.Hour.Milliseconds()
 			stop(a)
 		}},
+		{"running, but staying near retention.ms", "retention_near", "retention.ms is 1 hour", func(a *application) {
+			a.Partitions[0].Retention.Ms = time.Hour.Milliseconds()
+			a.run(55*time.Minute, func() { a.write(10) })
+			a.run(time.Hour, func() { a.write(10); a.read(10) })
+		}},
 		{"near retention.bytes", "retention_near", "90 % of retention.bytes", func(a *application) {
 			a.Partitions[0].Start, a.Partitions[0].Bytes, a.Partitions[0].Retention.Bytes = 580, 900, 1000
 			stop(a)

@@ -15,7 +15,7 @@ const nearLimit = 0.8
 // retentionNear warns before retention deletes unread records. A group that starts at the beginning of a log is
 // always near retention. So a group that is running gets the warning only if it is known not to gain ground.
 func (g *Group) retentionNear(r *Result) {
-	troubled := r.Has(Stuck, FallingBehind, SlowPoll, Rebalancing, OpenTransaction, RecordsMissed)
+	troubled := r.Has(Stuck, FallingBehind, SlowPoll, Rebalancing, OpenTransaction, RecordsMissed) || gainsNothing(g.Lag.Lag)
 	near := filter(g.Partitions, func(p Partition) bool {
 		byTime, bySize := g.retentionUsed(p)
 		h := g.progress(p)

@@ -73,3 +73,10 @@ func steadyChange(points []facts.LagPoint) trend {
 	}
 	return t
 }
+
+// gainsNothing reports whether a group has been reading for a quarter of an hour without lowering its lag by
+// a thousandth. That includes a lag that grows too slowly or too unevenly for a trend.
+func gainsNothing(s facts.LagSeries) bool {
+	points := atCommits(s, 15*time.Minute)
+	return len(points) > 1 && points[0].Lag >= points[1].Lag-points[1].Lag/1000
+}
