@@ -2,9 +2,11 @@ package api
 
 import (
 	"context"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/acl"
 	"ottla/internal/controller"
 	"ottla/internal/meter"
 	"ottla/internal/protocol"
@@ -23,7 +25,7 @@ func (h *Handler) describeProducers(_ context.Context, r *Request, req *kmsg.Des
 		topic := kmsg.NewDescribeProducersResponseTopic()
 		topic.Topic = t.Topic
 		for _, id := range t.Partitions {
-			topic.Partitions = append(topic.Partitions, h.producersOf(r.Meter, t.Topic, id, clients))
+			topic.Partitions = append(topic.Partitions, h.producersOf(r, t.Topic, id, clients))
 			if err := r.Meter.Err(); err != nil {
 				return nil, err
 			}
@@ -40,7 +42,7 @@ var describedProducer = 4*meter.Size[storage.ProducerState]() + meter.Size[kmsg.
 // namedClient is the most memory of a ClientTag with its map.
 const namedClient = 1 << 10
 
-func (h *Handler) producersOf(m *meter.Meter, topic string, id int32, clients bool) kmsg.DescribeProducersResponseTopicPartition {
+func (h *Handler) producersOf(r *Request, topic string, id int32, clients bool) kmsg.DescribeProducersResponseTopicPartition {
 	out := kmsg.NewDescribeProducersResponseTopicPartition()
 	out.Partition = id
 	if err := controller.ValidTopicName(topic); err != nil {
@@ -49,7 +51,7 @@ func (h *Handler) producersOf(m *meter.Meter, topic string, id int32, clients bo
 	}
 	p, err := h.Replicas.Partition(topic, id)
 	var producers []storage.ProducerState
-	if err == nil && m.Charge(p.Log().ProducerCount()*describedProducer) != nil {
+	if err == nil && r.Meter.Charge(p.Log().ProducerCount()*describedProducer) != nil {
 		return out
 	}
 	if err == nil {
@@ -68,10 +70,19 @@ func (h *Handler) producersOf(m *meter.Meter, topic string, id int32, clients bo
 		active.ProducerID, active.ProducerEpoch = state.ProducerID, int32(state.Epoch)
 		active.LastSequence, active.LastTimestamp = state.LastSequence, state.LastTimestamp
 		active.CoordinatorEpoch, active.CurrentTxnStartOffset = state.CoordinatorEpoch, state.TxnFirstOffset
-		if clients && state.TxnFirstOffset >= 0 && m.Charge(namedClient) == nil {
-			active.UnknownTags.Set(protocol.ClientTag, []byte(p.Log().Client(state.ProducerID)))
+		if clients && state.TxnFirstOffset >= 0 && r.Meter.Charge(namedClient) == nil {
+			active.UnknownTags.Set(protocol.ClientTag, []byte(h.visibleClient(r, p.Log(), state.ProducerID)))
 		}
 		out.ActiveProducers = append(out.ActiveProducers, active)
 	}
 	return out
+}
+
+// visibleClient names the client of an open transaction. The host of another user's client needs Describe on the cluster.
+func (h *Handler) visibleClient(r *Request, log *storage.Log, producerID int64) string {
+	client, user := log.Client(producerID)
+	if at := strings.LastIndexByte(client, '@'); at >= 0 && user != r.Principal && !h.probes(r, acl.Describe, acl.Cluster, acl.ClusterName) {
+		return client[:at]
+	}
+	return client
 }

@@ -84,7 +84,7 @@ func (c *produceCall) appendHeld(ctx context.Context, r *Request) {
 			c.h.refusedRecords(r, b.partition.TopicPartition().Topic, err)
 			continue
 		}
-		b.partition.Log().NoteClient(producer.ID, r.client())
+		b.partition.Log().NoteClient(producer.ID, r.client(), r.Principal)
 	}
 }
 

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/binary"
 	"reflect"
 	"slices"
 
@@ -55,12 +56,21 @@ func describedTransactions(g *guard) error {
 }
 
 // listedTransactions leaves out the transactional ids that the sender may not
-// describe.
+// describe. It says for which of the named producers it has done so, or their transactions would seem to hang.
 func listedTransactions(g *guard) error {
+	req, _ := g.r.decoded.(*kmsg.ListTransactionsRequest)
 	amend(g, func(resp *kmsg.ListTransactionsResponse) {
+		var hidden []byte
 		resp.TransactionStates = slices.DeleteFunc(resp.TransactionStates, func(s kmsg.ListTransactionsResponseTransactionState) bool {
-			return g.hides(acl.TransactionalID, s.TransactionalID)
+			hides := g.hides(acl.TransactionalID, s.TransactionalID)
+			if hides && req != nil && len(req.ProducerIDFilters) > 0 {
+				hidden = binary.BigEndian.AppendUint64(hidden, uint64(s.ProducerID))
+			}
+			return hides
 		})
+		if hidden != nil {
+			resp.UnknownTags.Set(protocol.HiddenTag, hidden)
+		}
 	})
 	return nil
 }

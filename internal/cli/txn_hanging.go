@@ -19,7 +19,8 @@ func (a *App) txnHanging(l *link) *cobra.Command {
 read_committed consumers and compaction. Ottla ends them itself within seconds, unless
 ottla.transaction.hanging is "report". Then, and with Kafka, "ottla txn abort" ends them.
 
-You need Describe on all transactional ids: one that you cannot see seems to hang.`,
+You need Describe on all transactional ids. A transaction whose id you cannot see is listed
+as unknown, or with Kafka as hanging.`,
 		Args:              usageArgs(cobra.ArbitraryArgs),
 		ValidArgsFunction: a.completeTopics(func() *link { return l }, 0),
 		Example:           example("ottla txn hanging orders"),
@@ -38,7 +39,7 @@ You need Describe on all transactional ids: one that you cannot see seems to han
 func writeOpenTxns(w io.Writer, open []client.OpenTxn) {
 	table := newTable("TOPIC", "#PARTITION", "#FIRST-OFFSET", "#PRODUCER", "#EPOCH", "TRANSACTIONAL-ID", "CLIENT", "STARTED", "LAST-WRITE", "HANGING")
 	for _, t := range open {
-		table.row(t.Topic, t.Partition, t.FirstOffset, t.ProducerID, t.ProducerEpoch, t.ID, t.Client, display.UnixMilli(t.StartMs), display.UnixMilli(t.LastWriteMs), t.Hanging)
+		table.row(t.Topic, t.Partition, t.FirstOffset, t.ProducerID, t.ProducerEpoch, t.ID, t.Client, display.UnixMilli(t.StartMs), display.UnixMilli(t.LastWriteMs), t.HangingText())
 	}
 	table.writeEscaped(w)
 }

@@ -3,9 +3,11 @@ package client
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -32,8 +34,18 @@ type OpenTxn struct {
 	StartMs int64  `json:"start_ms"`
 	// Hanging means that no coordinator will end the transaction in this partition.
 	Hanging bool `json:"hanging"`
+	// Hidden means that the caller may not describe the transactional id, and so cannot tell whether it hangs.
+	Hidden bool `json:"hidden,omitempty"`
 
 	coordinatorEpoch int32
+}
+
+// HangingText is Hanging for a table.
+func (t OpenTxn) HangingText() string {
+	if t.Hidden {
+		return "unknown"
+	}
+	return strconv.FormatBool(t.Hanging)
 }
 
 // ListOpenTxns lists the open transactions of some topics, or of all. It asks the partitions, the
@@ -48,19 +60,21 @@ func ListOpenTxns(ctx context.Context, cl *kgo.Client, names []string) ([]OpenTx
 	if err != nil || len(before) == 0 {
 		return before, err
 	}
-	owners, err := askOwners(ctx, admin, before)
+	owners, err := askOwners(ctx, cl, before)
 	if err != nil {
 		return nil, err
 	}
 	after, err := askOpenTxns(ctx, cl, topics)
 	open := []OpenTxn{}
 	for _, t := range before {
-		owner := owners[t.ProducerID]
-		t.ID, t.Hanging = owner.TxnID, !owner.Topics.Lookup(t.Topic, t.Partition)
-		if !t.Hanging {
+		owner, known := owners[t.ProducerID]
+		ongoing := owner.Topics.Lookup(t.Topic, t.Partition)
+		t.ID, t.Hidden = owner.TxnID, known && owner.TxnID == ""
+		t.Hanging = !ongoing && !t.Hidden
+		if ongoing {
 			t.StartMs = owner.StartTimestamp
 		}
-		if _, still := slices.BinarySearchFunc(after, t, compareOpenTxns); still || !t.Hanging {
+		if _, still := slices.BinarySearchFunc(after, t, compareOpenTxns); still || ongoing {
 			open = append(open, t)
 		}
 	}
@@ -123,7 +137,9 @@ func appendOpenTxns(open []OpenTxn, resp *kmsg.DescribeProducersResponse) ([]Ope
 }
 
 // askOwners returns what the coordinators know, by producer id. It fails if one of them is missing.
-func askOwners(ctx context.Context, admin *kadm.Client, open []OpenTxn) (map[int64]kadm.DescribedTransaction, error) {
+// An entry is empty if the caller may not describe the transactional id.
+func askOwners(ctx context.Context, cl *kgo.Client, open []OpenTxn) (map[int64]kadm.DescribedTransaction, error) {
+	admin := kadm.NewClient(cl)
 	state, err := admin.ListTopicsWithInternal(ctx, config.TransactionsTopic)
 	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return nil, err
@@ -138,16 +154,41 @@ func askOwners(ctx context.Context, admin *kadm.Client, open []OpenTxn) (map[int
 		producers = append(producers, t.ProducerID)
 	}
 	slices.Sort(producers)
-	found, err := admin.ListTransactions(ctx, slices.Compact(producers), nil)
-	if err != nil || len(found) == 0 {
-		return nil, err
-	}
-	described, err := admin.DescribeTransactions(ctx, found.TransactionalIDs()...)
+	ids, hidden, err := listTxnsOf(ctx, cl, slices.Compact(producers))
 	owners := map[int64]kadm.DescribedTransaction{}
+	for _, producer := range hidden {
+		owners[producer] = kadm.DescribedTransaction{}
+	}
+	if err != nil || len(ids) == 0 {
+		return owners, err
+	}
+	described, err := admin.DescribeTransactions(ctx, ids...)
 	for _, t := range described {
 		owners[t.ProducerID], err = t, cmp.Or(err, t.Err)
 	}
 	return owners, err
+}
+
+// listTxnsOf returns the transactional ids of producers, and the producers whose ids the caller may not describe.
+func listTxnsOf(ctx context.Context, cl *kgo.Client, producers []int64) (ids []string, hidden []int64, _ error) {
+	req := kmsg.NewPtrListTransactionsRequest()
+	req.ProducerIDFilters = producers
+	for _, shard := range cl.RequestSharded(ctx, req) {
+		if shard.Err != nil {
+			return nil, nil, shard.Err
+		}
+		resp := shard.Resp.(*kmsg.ListTransactionsResponse)
+		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+			return nil, nil, err
+		}
+		for _, s := range resp.TransactionStates {
+			ids = append(ids, s.TransactionalID)
+		}
+		for tag, _ := protocol.Tag(&resp.UnknownTags, protocol.HiddenTag); len(tag) >= 8; tag = tag[8:] {
+			hidden = append(hidden, int64(binary.BigEndian.Uint64(tag)))
+		}
+	}
+	return ids, hidden, nil
 }
 
 // AbortHangingTxn writes an abort marker to one partition (KIP-664).
@@ -174,14 +215,17 @@ func findHangingTxn(ctx context.Context, cl *kgo.Client, in Partition, firstOffs
 		return at, fmt.Errorf("no open transaction begins at offset %d of %s-%d", at.FirstOffset, at.Topic, at.Partition)
 	}
 	t := open[i]
+	if t.Hidden {
+		return at, errors.New("the transaction may still be running. To check that, you need Describe on its transactional id")
+	}
 	if !t.Hanging {
 		return at, fmt.Errorf("the transaction is not hanging. To abort the whole transaction, run: ottla txn abort %s", t.ID)
 	}
 	return t, nil
 }
 
-// ListHangingTxns is ListOpenTxns for those that no coordinator will end.
+// ListHangingTxns is ListOpenTxns for those that no coordinator will end, or of which the caller cannot tell.
 func ListHangingTxns(ctx context.Context, cl *kgo.Client, topics []string) ([]OpenTxn, error) {
 	open, err := ListOpenTxns(ctx, cl, topics)
-	return slices.DeleteFunc(open, func(t OpenTxn) bool { return !t.Hanging }), err
+	return slices.DeleteFunc(open, func(t OpenTxn) bool { return !t.Hanging && !t.Hidden }), err
 }

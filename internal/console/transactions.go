@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -43,7 +42,7 @@ func (c *call) showHangingTxns() error {
 	for _, x := range all {
 		t.add(linkCell("topic", x.Topic), numberCell(x.Partition), numberCell(x.FirstOffset), numberCell(x.ProducerID), numberCell(x.ProducerEpoch),
 			linkCell("transaction", x.ID), textCell(x.Client), textCell(display.UnixMilli(x.StartMs)), textCell(display.UnixMilli(x.LastWriteMs)),
-			textCell(strconv.FormatBool(x.Hanging)))
+			textCell(x.HangingText()))
 	}
 	c.addTable(t)
 	return nil

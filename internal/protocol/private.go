@@ -99,6 +99,10 @@ const CompactedUpTo = -10_087
 // no right, so a broker that ignores the field logs no denial.
 const FactsTag = 10_088
 
+// HiddenTag is a tagged field of the response to a ListTransactions that names producer ids. It has those ids,
+// each as an int64, whose transactional ids the sender may not describe.
+const HiddenTag = 10_089
+
 // WriterTag is a tagged field of a Produce request from another broker: the service.Writer.
 const WriterTag = 10_090
 

@@ -63,18 +63,18 @@ func (l *Log) Doubt(seen ProducerState) (check TxnCheck, open bool) {
 
 // NoteClient records who writes the open transaction of a producer, if there is one. The note is
 // only in the memory of this replica.
-func (l *Log) NoteClient(producerID int64, client string) {
-	l.changeOpen(producerID, func(_ *logfile.Producer, t *logfile.OpenTxn) { t.Client = client })
+func (l *Log) NoteClient(producerID int64, client, user string) {
+	l.changeOpen(producerID, func(_ *logfile.Producer, t *logfile.OpenTxn) { t.Client, t.User = client, user })
 }
 
-// Client returns the note of NoteClient, or "".
-func (l *Log) Client(producerID int64) string {
+// Client returns the note of NoteClient, which may be empty.
+func (l *Log) Client(producerID int64) (client, user string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if t := l.producers.OpenOf(l.producers.ByID[producerID]); t != nil {
-		return t.Client
+		return t.Client, t.User
 	}
-	return ""
+	return "", ""
 }
 
 // changeOpen calls change under write and mu if the producer has an open transaction.

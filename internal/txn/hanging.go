@@ -175,8 +175,9 @@ func (w *watched) doubt() (open bool) {
 // end is step 3. After a failure the next search tries again.
 func (s *search) end(ctx context.Context, w *watched) {
 	p, tp, commit := w.producer, w.partition.TopicPartition(), w.verdict == lostCommit
+	client, _ := w.partition.Log().Client(p.ProducerID)
 	log := s.options.Log.With("topic", tp.Topic, "partition", tp.Partition, "first_offset", w.firstOffset,
-		"producer_id", p.ProducerID, "client", cmp.Or(w.partition.Log().Client(p.ProducerID), "unknown"))
+		"producer_id", p.ProducerID, "client", cmp.Or(client, "unknown"))
 	if !s.options.Config().Transactions.EndHanging || w.verdict == ambiguous {
 		if !w.hanging && w.doubt() {
 			w.hanging = true

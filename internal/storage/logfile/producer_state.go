@@ -107,8 +107,8 @@ func (p *Producer) Duplicate(b record.Batch) (BatchMeta, bool) {
 type OpenTxn struct {
 	First, ProducerID int64
 	// The following fields are set only on the leader.
-	Client  string // see Log.NoteClient
-	Doubted bool   // see Log.Doubt
+	Client, User string // see Log.NoteClient
+	Doubted      bool   // see Log.Doubt
 }
 
 // CompletedTxn is a transaction whose marker is in the log.
