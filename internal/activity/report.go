@@ -50,9 +50,9 @@ func (s *Store) AddTopicClients(r *facts.Report) {
 			case !wanted || now-u.last > keepIdle:
 				continue
 			case key.reads:
-				t.Readers = append(t.Readers, u.describe(c.who, now))
+				t.Readers = append(t.Readers, u.describe(c, now))
 			default:
-				t.Writers = append(t.Writers, u.describe(c.who, now))
+				t.Writers = append(t.Writers, u.describe(c, now))
 			}
 			r.Topics[key.topic] = t
 		}
@@ -94,9 +94,10 @@ func window(first, now instant) float64 {
 	return max(min(metrics.WindowSpan(now), now-first), 10*time.Second).Seconds()
 }
 
-func (u *use) describe(who facts.Client, now instant) facts.TopicClient {
+func (u *use) describe(of *client, now instant) facts.TopicClient {
 	c := facts.TopicClient{
-		Client: who, FirstSeen: timeOf(u.first), LastSeen: timeOf(u.last), Bytes: u.total, ByteRate: u.rate.Sum(now) / window(u.first, now),
+		Client: of.who, Throttled: of.held.Sum(now) / window(of.first, now),
+		FirstSeen: timeOf(u.first), LastSeen: timeOf(u.last), Bytes: u.total, ByteRate: u.rate.Sum(now) / window(u.first, now),
 		Version: u.version, ProducerIDs: u.producerIDs, ReadCommitted: u.readCommitted, Timestamp: facts.Millis(u.timestampMs), Refusal: u.refusal,
 	}
 	for partition, p := range u.positions {

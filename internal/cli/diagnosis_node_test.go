@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"ottla/internal/testkit/clienttest"
 )
@@ -94,4 +96,45 @@ acls: [{principal: ann, topic: a, allow: [all]}, {principal: ann, topic: b, allo
 	ann.step("topic describe a b", "", 0, "retention.ms=-1 .* b id .* LEADER .* topic b: The configs are not shown")
 	ann.step("topic describe hidden -X client.id=reporter", "", 1, "TOPIC_AUTHORIZATION_FAILED")
 	ann.step("client top", "", 0, "reporter .* lacks the right DESCRIBE on the topic hidden")
+}
+
+func TestAlertForAPartitionWithoutACommit(t *testing.T) {
+	clienttest.OnNodes(t, 1, func(r *clienttest.Rig) {
+		r.PlaceOn("orders", []int32{1}, []int32{1})
+		worker := r.NewClient(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+		for range 40 {
+			r.Write(r.Kafka, "orders", 0, "a=1")
+			r.Write(r.Kafka, "orders", 1, "b=1")
+			for _, record := range worker.PollFetches(r.Context()).Records() {
+				if record.Partition == 1 {
+					r.Check(nil, worker.CommitRecords(r.Context(), record))
+				}
+			}
+			clienttest.Elapse(25 * time.Second)
+		}
+		if !strings.Contains(scrapeOf(r, "n1"), `ottla_group_diagnosis{code="stuck",group="billing"} 1`) {
+			r.Error("the group is not stuck")
+		}
+	}, "ottla.http.listener=:9644")
+}
+
+func TestTransactionOfAnotherUser(t *testing.T) {
+	t.Parallel()
+	a := securedCluster(t)
+	a.step(execute, `
+topics: [{name: a, partitions: 1}]
+users: [{name: ann, passwordEnv: OTHER}]
+acls: [{principal: ann, topic: a, allow: [read]}]`, 0, "")
+	login := kgo.SASL(scram.Auth{User: "admin", Pass: "p"}.AsSha256Mechanism())
+	producer, err := kgo.NewClient(kgo.SeedBrokers(strings.Fields(a.flags)[1]), login, kgo.TransactionalID("secret"), kgo.ClientID("bank"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer producer.Close()
+	if err := errors.Join(producer.BeginTransaction(), producer.ProduceSync(t.Context(), &kgo.Record{Topic: "a"}).FirstErr()); err != nil {
+		t.Fatal(err)
+	}
+	a.step("topic describe a --lso", "", 0, `secret bank@127.0.0.1 \S+ \S+ false`)
+	ann := applying{t, a.flags + " -X sasl.username=ann -X sasl.password=secret", a.env}
+	ann.step("txn hanging a", "", 0, `- bank - \S+ unknown$`)
 }

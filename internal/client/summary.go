@@ -51,7 +51,9 @@ type GroupSummary struct {
 	Type, State string
 	Lag         int64
 	TopicLags   map[string]int64
-	protocol    string
+	// partial is true if a partition of those topics has records, but no commit.
+	partial  bool
+	protocol string
 }
 
 // mayCommit reports whether the group has members that read topics. Those of Kafka Connect's own group do not.
@@ -59,10 +61,12 @@ func (g *GroupSummary) mayCommit() bool {
 	return g.State != "Empty" && (g.protocol == ConsumerGroup || g.protocol == StreamsGroup)
 }
 
-// LacksCommits reports whether the group is running without any offset, so that its lag is unknown.
-func (g *GroupSummary) LacksCommits() bool { return len(g.TopicLags) == 0 && g.mayCommit() }
+// LacksCommits reports whether the group is running without offsets for some records, which its lag leaves out.
+func (g *GroupSummary) LacksCommits() bool {
+	return (len(g.TopicLags) == 0 || g.partial) && g.mayCommit()
+}
 
-// LacksCommits reports whether Lag leaves out a group that is running without any offset.
+// LacksCommits reports whether Lag leaves out records of a running group that has no offset for them.
 func (s *Summary) LacksCommits() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(s.Groups)), (*GroupSummary).LacksCommits)
 }
@@ -315,8 +319,19 @@ func (s *Summary) addLags(committed kadm.FetchOffsetsResponses) {
 		for topic, lag := range g.TopicLags {
 			t := cmp.Or(s.Topics[topic], &TopicSummary{})
 			t.Groups++
+			g.partial = g.partial || t.hasUncommitted(committed[name].Fetched[topic])
 			t.Lag, g.Lag = facts.AddLags(t.Lag, lag), facts.AddLags(g.Lag, lag)
 			s.Lag = facts.AddLags(s.Lag, lag)
 		}
 	}
+}
+
+// hasUncommitted reports whether a partition has records, but none of the offsets.
+func (t *TopicSummary) hasUncommitted(offsets map[int32]kadm.OffsetResponse) bool {
+	for partition, end := range t.Ends {
+		if _, committed := offsets[int32(partition)]; !committed && end > t.starts[partition] {
+			return true
+		}
+	}
+	return false
 }

@@ -20,7 +20,7 @@ func groupTable(s *snapshot, lagOf func(name string, g *client.GroupSummary) (in
 		if lag, listed := lagOf(name, g); listed {
 			shown := emptyCell.unknownIf(g.LacksCommits())
 			if len(g.TopicLags) > 0 || lag == client.UnknownLag {
-				shown = lagCell(lag)
+				shown = lagCell(lag).atLeastIf(g.LacksCommits() && lag != client.UnknownLag)
 			}
 			table.add(linkCell("group", name), textCell(g.Type), stateCell(g.State), shown)
 		}

@@ -8,6 +8,7 @@
 package diagnosis
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -65,6 +66,8 @@ const (
 	TransactionTimedOut Code = "transaction_timed_out"
 	Refused             Code = "refused"
 	Denied              Code = "denied"
+	TopicDeleted        Code = "topic_deleted"
+	Omitted             Code = "omitted"
 )
 
 const (
@@ -72,12 +75,14 @@ const (
 	recent = 5 * time.Minute
 	// settled is how long a state must last that healthy applications pass through.
 	settled = time.Minute
+	// rareCommits is the longest pause between the commits of a healthy consumer whose habits are not known.
+	rareCommits = 15 * time.Minute
 	// maxPerCode keeps a problem of many partitions or clients from hiding the other problems.
 	maxPerCode = 5
 )
 
-func (r *Result) add(d Diagnosis)  { r.Diagnoses = appendNew(r.Diagnoses, d) }
-func (r *Result) note(d Diagnosis) { r.Notes = appendNew(r.Notes, d) }
+func (r *Result) add(d Diagnosis)  { r.addTo(&r.Diagnoses, d) }
+func (r *Result) note(d Diagnosis) { r.addTo(&r.Notes, d) }
 
 // addOrNote adds a diagnosis if it is a problem, and else a note.
 func (r *Result) addOrNote(problem bool, d Diagnosis) {
@@ -88,12 +93,15 @@ func (r *Result) addOrNote(problem bool, d Diagnosis) {
 	}
 }
 
-func appendNew(list []Diagnosis, d Diagnosis) []Diagnosis {
-	alike := filter(list, func(other Diagnosis) bool { return other.Code == d.Code })
-	if len(alike) >= maxPerCode || slices.ContainsFunc(alike, func(other Diagnosis) bool { return other.Message == d.Message }) {
-		return list
+func (r *Result) addTo(list *[]Diagnosis, d Diagnosis) {
+	alike := filter(*list, func(other Diagnosis) bool { return other.Code == d.Code })
+	switch {
+	case slices.ContainsFunc(alike, func(other Diagnosis) bool { return other.Message == d.Message }):
+	case len(alike) < maxPerCode || d.Code == Omitted:
+		*list = append(*list, d)
+	default:
+		r.note(Diagnosis{Code: Omitted, Message: fmt.Sprintf("Only the first %d cases of %q are shown.", maxPerCode, d.Code)})
 	}
-	return append(list, d)
 }
 
 // Has reports whether there is a diagnosis with one of the codes.

@@ -66,3 +66,11 @@ func TestManualHasEachCode(t *testing.T) {
 		}
 	}
 }
+
+func TestOmittedDiagnosesAreMentioned(t *testing.T) {
+	var r Result
+	for i := range maxPerCode + 2 {
+		r.add(Diagnosis{Code: Refused, Message: strings.Repeat("x", i)})
+	}
+	expect(t, Result{Notes: r.Notes}, "(omitted)", "refused")
+}

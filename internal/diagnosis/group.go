@@ -18,8 +18,7 @@ type Group struct {
 	// Share is true for a share group, and Streams for an application of Kafka Streams.
 	Share, Streams bool
 	Members        []Member
-	// Partitions are sorted by topic and number.
-	Partitions []Partition
+	Partitions     []Partition
 	// Topics are those of the partitions.
 	Topics  []Topic
 	Denials []facts.Event
@@ -62,6 +61,7 @@ func OfGroup(g Group) (r Result) {
 	g.movedOffsets(&r)
 	g.missedRecords(&r)
 	for _, t := range g.Topics {
+		t.deleted(&r)
 		t.similarTopics(&r)
 	}
 	lag := trendOf(g.Lag.Lag)
@@ -70,6 +70,7 @@ func OfGroup(g Group) (r Result) {
 		g.idleMembers(&r)
 		g.openTransactions(&r)
 		g.stuck(&r, lag)
+		g.stuckWithoutMember(&r)
 		g.noCommits(&r)
 		g.pace(&r, lag)
 	}

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -103,6 +104,7 @@ func TestHealthyGroups(t *testing.T) {
 		},
 		"commits at checkpoints, without members as in Flink": checkpoints,
 		"commits at checkpoints, by a member": func(a *application) {
+			a.forgetOffsets()
 			a.join("one")
 			checkpoints(a)
 		},
@@ -186,7 +188,40 @@ func TestTroubledGroups(t *testing.T) {
 			a.write(6000)
 			reads(a, 200)
 		}},
-		{"no commits", "no_commits", "up to 1200 records", (*application).forgetOffsets},
+		{"no commits yet", "(no_commits)", "up to 1200 records", (*application).forgetOffsets},
+		{"no commits", "no_commits", "up to 1200 records", func(a *application) {
+			a.forgetOffsets()
+			a.run(15*time.Minute, a.idle)
+		}},
+		{"a crash at each start", "stuck", "joined and left 4 times", func(a *application) {
+			for i := range 5 {
+				a.depart(0, facts.MemberLeft, "")
+				a.run(20*time.Second, func() { a.write(1) })
+				a.join(fmt.Sprint("pod-", i))
+			}
+		}},
+		{"a hung member that has left", "stuck", "when one left the group, 50 minutes ago", func(a *application) {
+			a.run(5*time.Minute, func() { a.write(1) })
+			stop(a)
+		}},
+		{"one reader has stopped, without members", "stuck", "Partition 1 of orders does not move", func(a *application) {
+			a.depart(0, facts.MemberLeft, "")
+			a.run(3*time.Minute, func() { a.write(1); a.readIn(0, 100) })
+		}},
+		{"a quota", "falling_behind", "A quota pauses one", func(a *application) {
+			a.fetches(facts.Position{}, facts.Position{Partition: 1})
+			a.Topics[0].Readers[0].Throttled = 0.9
+			reads(a, 50)
+		}},
+		{"a deleted topic", "topic_deleted", "operator deleted", func(a *application) {
+			a.Topics[0].Events = []facts.Event{{Time: a.Now, Kind: facts.TopicDeleted, Client: facts.Client{ID: "operator"}}}
+		}},
+		{"catching up with a partition still to begin", "(catching_up)", "in 30 minutes", func(a *application) {
+			a.readAll()
+			a.write(9600)
+			a.Partitions[1].Committed = facts.Unknown
+			a.run(3*time.Minute, func() { a.readIn(0, 100) })
+		}},
 		{"a start at the end", "started_at_end", "auto.offset.reset", func(a *application) {
 			a.forgetOffsets()
 			a.fetches(facts.Position{First: 600, Offset: 600}, facts.Position{Partition: 1, First: 600, Offset: 600})

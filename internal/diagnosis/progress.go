@@ -64,7 +64,7 @@ func (g *Group) workOfMembers() map[*Member]work {
 func patience(h facts.Progress, w work) time.Duration {
 	least := 2 * time.Minute
 	if w.hasBacklog || h.Moves < 3 && !w.keepsUp {
-		least = 15 * time.Minute
+		least = rareCommits
 	}
 	return min(max(least, 3*h.UsualWait), 2*time.Hour)
 }
@@ -90,27 +90,57 @@ func (g *Group) stuck(r *Result, lag trend) {
 				Message: fmt.Sprintf("Partition %s has not moved for %s, although %s keeps fetching offset %d.", p, span(h.Waited), who(p.Owner.Client), at.Repeated),
 				Remedy:  "The consumer probably fails on that record. Make it handle or skip the record.",
 			})
-		case p.Lag() == 0:
+		case p.Committed == facts.Unknown:
+			if members[p.Owner] == (work{keepsUp: true}) && g.progress(p).Waited >= rareCommits {
+				standing = append(standing, p)
+			}
 		case p.Lag() == 1 && p.Unread.IsZero(): // it may be a marker
 		case members[p.Owner].hasBacklog && lag.span > 0: // the member is busy with other partitions
 		case h.Waited >= patience(h, members[p.Owner]):
 			standing = append(standing, p)
 		}
 	}
-	if len(standing) == 0 {
-		return
+	if len(standing) > 0 {
+		g.standing(r, standing)
 	}
+}
+
+// standing describes the partition that has stood for longest.
+func (g *Group) standing(r *Result, standing []Partition) {
 	p := slices.MaxFunc(standing, func(a, b Partition) int { return cmp.Compare(g.progress(a).Waited, g.progress(b).Waited) })
 	d := Diagnosis{
 		Code: Stuck, Command: showRecord(p, p.Next()),
-		Message: fmt.Sprintf("Partition %s has not moved for %s, although %s has %s to read there%s.",
-			p, span(g.progress(p).Waited), who(p.Owner.Client), count(p.Lag(), "record"), likewise(len(standing)-1)),
+		Message: fmt.Sprintf("Partition %s has not moved for %s, although %s has %s to commit there%s.",
+			p, span(g.progress(p).Waited), who(p.Owner.Client), count(p.End-p.Next(), "record"), likewise(len(standing)-1)),
 		Remedy: "The consumer probably hangs, fails on the next record, or has stopped committing. Read its log.",
 	}
-	if r.Has(SlowPoll, Rebalancing) {
+	switch {
+	case r.Has(SlowPoll, Rebalancing):
 		d.Remedy = "The rebalances probably keep the consumer from committing."
+	case p.Lag() == 1:
+		d.Remedy = "The consumer probably fails on that record, or commits the offset of its last record instead of the next offset."
 	}
+	d.Remedy = cmp.Or(g.quotaRemedy(p), d.Remedy)
 	r.add(d)
+}
+
+// quotaRemedy is empty unless a quota holds up the owner of a partition.
+func (g *Group) quotaRemedy(p Partition) string {
+	if c, _, _ := g.reader(p); c.Throttled >= 0.25 {
+		return fmt.Sprintf("A quota pauses %s for %.0f %% of the time. An administrator can raise it with 'ottla quota set'.", who(c.Client), 100*min(c.Throttled, 1))
+	}
+	return ""
+}
+
+// notBegun counts the records of the partitions in which the members have not committed yet.
+func (g *Group) notBegun() (records int64) {
+	for _, p := range g.Partitions {
+		if p.Committed == facts.Unknown && p.Owner != nil {
+			_, at, _ := g.reader(p)
+			records += max(0, p.End-max(p.Start, at.First))
+		}
+	}
+	return records
 }
 
 // likewise ends a sentence about one partition that also holds for others.
@@ -134,7 +164,7 @@ func (g *Group) pace(r *Result, t trend) {
 	if len(behind) == 0 || t.span == 0 || r.Has(Stuck, OpenTransaction) {
 		return
 	}
-	var lag int64
+	lag := g.notBegun()
 	for _, p := range behind {
 		lag += p.Lag()
 	}
@@ -148,6 +178,8 @@ func (g *Group) pace(r *Result, t trend) {
 	worst := slices.MaxFunc(behind, func(a, b Partition) int { return cmp.Compare(a.Lag(), b.Lag()) })
 	topic := g.topic(worst.Topic)
 	switch hot, share := topic.hottest(); {
+	case g.quotaRemedy(worst) != "":
+		d.Remedy = g.quotaRemedy(worst)
 	case share > 0 && hot == worst.Partition:
 		r.add(topic.hotPartition(hot, share))
 	case r.Has(SlowPoll, Rebalancing):
@@ -171,7 +203,7 @@ func (g *Group) noCommits(r *Result) {
 			continue
 		}
 		records += p.End - p.Start
-		old = old || g.Now.Sub(p.Unread) >= settled
+		old = old || g.Now.Sub(p.Unread) >= rareCommits
 		if _, at, known := g.reader(p); known && at.First == p.End && at.Offset == p.End && at.Repeats == 0 {
 			skipped += p.End - p.Start
 		}
@@ -185,7 +217,7 @@ func (g *Group) noCommits(r *Result) {
 			Remedy:  "To read them, set auto.offset.reset=earliest, or stop the members and reset the offsets.",
 		})
 	case !r.Has(Stuck, SlowPoll, Rebalancing, Refused, OffsetsExpired):
-		r.addOrNote(old && g.Lag.Active >= settled, Diagnosis{
+		r.addOrNote(old && g.Lag.Active >= rareCommits, Diagnosis{
 			Code:    NoCommits,
 			Message: fmt.Sprintf("The group has not committed an offset, so its lag is unknown and may be up to %s.", count(records, "record")),
 			Remedy:  "Without a commit, a restart begins at auto.offset.reset. Check enable.auto.commit, unless the application stores its offsets itself.",

@@ -27,14 +27,14 @@ func (g *Group) endedBySlowPoll(s stay) bool {
 
 var departures = []facts.Kind{facts.MemberLeft, facts.MemberTimedOut, facts.MemberRemoved}
 
-// successiveStays returns the stays of a client that have followed each other. In a rolling deployment
+// successiveStays returns the stays of some clients that have followed each other. In a rolling deployment
 // many members leave, perhaps all with one client id. But their stays overlap, and so count as one.
-func successiveStays(events []facts.Event, c facts.Client) (stays []stay) {
+func successiveStays(events []facts.Event, counts func(facts.Client) bool) (stays []stay) {
 	joined := map[string]facts.Event{}
 	for _, e := range events {
 		join, known := joined[e.Member]
 		switch {
-		case !sameProgram(e.Client, c):
+		case !counts(e.Client):
 		case e.Kind == facts.MemberJoined:
 			joined[e.Member] = e
 		case !known || !slices.Contains(departures, e.Kind):
@@ -49,11 +49,12 @@ func (g *Group) rebalances(r *Result) {
 	since := g.Now.Add(-time.Hour)
 	var judged []facts.Client
 	for _, e := range slices.Backward(eventsAfter(g.Events, since, departures...)) {
-		if slices.ContainsFunc(judged, func(c facts.Client) bool { return sameProgram(c, e.Client) }) {
+		same := func(c facts.Client) bool { return sameProgram(c, e.Client) }
+		if slices.ContainsFunc(judged, same) {
 			continue
 		}
 		judged = append(judged, e.Client)
-		stays := filter(successiveStays(g.Events, e.Client), func(s stay) bool { return s.end.Time.After(since) })
+		stays := filter(successiveStays(g.Events, same), func(s stay) bool { return s.end.Time.After(since) })
 		if found := g.slowPoll(r, e, stays); !found {
 			g.comesAndGoes(r, stays)
 		}

@@ -51,6 +51,18 @@ func (t *Topic) active(clients []facts.TopicClient) []facts.TopicClient {
 	return filter(clients, func(c facts.TopicClient) bool { return t.Now.Sub(c.LastSeen) < recent })
 }
 
+// deleted is for a group that still has partitions of the topic.
+func (t *Topic) deleted(r *Result) {
+	changes := eventsAfter(t.Events, time.Time{}, facts.TopicCreated, facts.TopicAutoCreated, facts.TopicDeleted)
+	if n := len(changes); n > 0 && changes[n-1].Kind == facts.TopicDeleted && len(t.Partitions) == 0 {
+		r.add(Diagnosis{
+			Code:    TopicDeleted,
+			Message: fmt.Sprintf("Client %s deleted the topic %s %s ago, with the group's offsets in it.", who(changes[n-1].Client), t.Name, span(t.Now.Sub(changes[n-1].Time))),
+			Remedy:  "Create or restore the topic, or change the members' subscription.",
+		})
+	}
+}
+
 func (t *Topic) producerChurn(r *Result) {
 	for _, c := range t.active(t.Writers) {
 		if over := c.LastSeen.Sub(c.FirstSeen); c.ProducerIDs >= 20 && over >= 10*time.Second && float64(c.ProducerIDs) >= 10*over.Minutes() {

@@ -41,6 +41,8 @@ type TopicClient struct {
 	FirstSeen time.Time `json:"first_seen"`
 	LastSeen  time.Time `json:"last_seen"`
 	ByteRate  float64   `json:"byte_rate"`
+	// Throttled is as in ClientLoad, on the node that pauses the client most.
+	Throttled float64 `json:"throttled,omitempty"`
 	// Bytes counts the record batches since FirstSeen.
 	Bytes int64 `json:"bytes"`
 	// Version is that of its last Produce or Fetch request, or -1 for a member of a share group.

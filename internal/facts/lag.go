@@ -20,7 +20,7 @@ type LagHistory struct {
 	Lag LagSeries `json:"lag"`
 	// Active is the total time for which the group has had members.
 	Active time.Duration `json:"active_ns"`
-	// Partitions are those with a committed offset, sorted by topic and number.
+	// Partitions are sorted by topic and number.
 	Partitions []Progress `json:"partitions"`
 
 	hadMembers bool
@@ -33,6 +33,11 @@ type GroupOffsets struct {
 	Committed int64  `json:"committed"`
 	Start     int64  `json:"start"`
 	End       int64  `json:"end"`
+}
+
+// Compare orders by topic and partition.
+func (o GroupOffsets) Compare(other GroupOffsets) int {
+	return cmp.Or(cmp.Compare(o.Topic, other.Topic), cmp.Compare(o.Partition, other.Partition))
 }
 
 // Next is the offset at which the group resumes.
@@ -61,6 +66,8 @@ type Progress struct {
 	MovePause time.Duration `json:"move_pause_ns"`
 	// KeptUp means that the last move reached the end that the sample before had seen.
 	KeptUp bool `json:"kept_up"`
+	// KeptUpSince is the first of the moves in a row that have kept up, in seconds since 1970.
+	KeptUpSince int64 `json:"kept_up_since"`
 }
 
 // Add takes a sample, in which the offsets are sorted by topic and partition. elapsed is the time since
@@ -76,7 +83,7 @@ func (h *LagHistory) Add(now time.Time, elapsed time.Duration, hasMembers bool, 
 	partitions := make([]Progress, len(sample))
 	for i, o := range sample {
 		partitions[i] = Progress{GroupOffsets: o}
-		if before, ok := h.Find(o); ok {
+		if before, ok := h.Find(o); ok && (before.Committed == Unknown) == (o.Committed == Unknown) {
 			partitions[i] = before.followedBy(o, now, elapsed)
 			point.Read += max(0, o.Committed-before.Committed)
 		}
@@ -91,9 +98,7 @@ func (h *LagHistory) Add(now time.Time, elapsed time.Duration, hasMembers bool, 
 
 // Find returns the progress in the partition of o.
 func (h *LagHistory) Find(o GroupOffsets) (Progress, bool) {
-	i, found := slices.BinarySearchFunc(h.Partitions, o, func(p Progress, o GroupOffsets) int {
-		return cmp.Or(cmp.Compare(p.Topic, o.Topic), cmp.Compare(p.Partition, o.Partition))
-	})
+	i, found := slices.BinarySearchFunc(h.Partitions, o, Progress.Compare)
 	if !found {
 		return Progress{}, false
 	}
@@ -101,7 +106,9 @@ func (h *LagHistory) Find(o GroupOffsets) (Progress, bool) {
 }
 
 func (p Progress) followedBy(o GroupOffsets, now time.Time, elapsed time.Duration) Progress {
-	if p.Lag() > 0 {
+	// Without a commit, only new records count, because the consumer may have started behind the others.
+	grown := p.Waited > 0 || p.End != Unknown && o.End > p.End
+	if p.Lag() > 0 || p.Committed == Unknown && grown {
 		p.Waited += elapsed
 	}
 	if o.Committed != p.Committed {
@@ -112,6 +119,9 @@ func (p Progress) followedBy(o GroupOffsets, now time.Time, elapsed time.Duratio
 		}
 		p.Moves++
 		p.MovedAt = now.Unix()
+		if !p.KeptUp {
+			p.KeptUpSince = now.Unix()
+		}
 		p.KeptUp = p.End != Unknown && o.Committed >= p.End-1 // the last offset may be a transaction's marker
 	}
 	p.GroupOffsets = o

@@ -101,6 +101,7 @@ func (c *TopicClient) add(other TopicClient) {
 	c.FirstSeen = earlier(c.FirstSeen, other.FirstSeen)
 	c.Bytes += other.Bytes
 	c.ByteRate += other.ByteRate
+	c.Throttled = max(c.Throttled, other.Throttled)
 	c.ProducerIDs = max(c.ProducerIDs, other.ProducerIDs)
 	c.Refusal = mergeRefusals(c.Refusal, other.Refusal)
 	c.Positions = mergeLists(c.Positions, other.Positions, func(p Position) int32 { return p.Partition }, func(p *Position, other Position) {

@@ -101,6 +101,8 @@ type Group struct {
 	// belong to other topics.
 	Partitions []GroupLag
 	Omitted    int
+	// uncommitted is only for the history and the diagnoses. Logs.Describe sets it.
+	uncommitted []GroupLag
 }
 
 // GroupLag is a group's progress in one partition.

@@ -28,12 +28,14 @@ func (s *scrape) groupDiagnoses(id string, g *Group, now time.Time) {
 // withFacts treats all subscribed partitions as if one member had them.
 func (g *Group) withFacts(seen facts.Group, now time.Time) diagnosis.Group {
 	known := diagnosis.Group{Group: seen, Now: now, Members: make([]diagnosis.Member, g.Members)}
-	if !slices.ContainsFunc(g.Partitions, func(l GroupLag) bool { return l.lag() > 0 }) {
+	if len(g.uncommitted) == 0 && !slices.ContainsFunc(g.Partitions, func(l GroupLag) bool { return l.lag() > 0 }) {
 		return known
 	}
-	for i, offsets := range g.offsets() {
-		l := &g.Partitions[i]
-		p := diagnosis.Partition{GroupOffsets: offsets, Finished: l.since == sinceNothing, Retention: l.Retention, Bytes: l.Bytes}
+	for _, l := range g.uncommitted {
+		known.Partitions = append(known.Partitions, diagnosis.Partition{GroupOffsets: l.offsets(), Owner: &known.Members[0]})
+	}
+	for _, l := range g.Partitions {
+		p := diagnosis.Partition{GroupOffsets: l.offsets(), Finished: l.since == sinceNothing, Retention: l.Retention, Bytes: l.Bytes}
 		if l.since >= 0 {
 			p.Unread = time.UnixMilli(l.since)
 		}

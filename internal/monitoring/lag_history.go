@@ -83,11 +83,16 @@ func (h *LagHistories) touch(group string) *groupHistory {
 }
 
 func (g *Group) offsets() []facts.GroupOffsets {
-	all := make([]facts.GroupOffsets, len(g.Partitions))
-	for i, l := range g.Partitions {
-		all[i] = facts.GroupOffsets{Topic: l.Topic, Partition: l.Partition, Committed: l.Committed, Start: l.Start, End: l.End}
+	all := make([]facts.GroupOffsets, 0, len(g.Partitions)+len(g.uncommitted))
+	for l := range g.watched() {
+		all = append(all, l.offsets())
 	}
+	slices.SortFunc(all, facts.GroupOffsets.Compare)
 	return all
+}
+
+func (l *GroupLag) offsets() facts.GroupOffsets {
+	return facts.GroupOffsets{Topic: l.Topic, Partition: l.Partition, Committed: l.Committed, Start: l.Start, End: l.End}
 }
 
 // Of returns a copy of a group's history, or nil. If a topic is not visible, the copy lacks the

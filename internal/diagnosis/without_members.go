@@ -1,0 +1,79 @@
+package diagnosis
+
+import (
+	"fmt"
+	"time"
+
+	"ottla/internal/facts"
+)
+
+// This file finds consumers that are stuck although no member stays with the partition.
+
+// lastMove returns when any offset of the group has last moved, as far as the coordinator has watched.
+func (g *Group) lastMove() time.Time {
+	last := g.Since.Unix()
+	for _, p := range g.Partitions {
+		last = max(last, g.progress(p).MovedAt)
+	}
+	return time.Unix(last, 0)
+}
+
+func (g *Group) stuckWithoutMember(r *Result) {
+	moved, stays := g.lastMove(), successiveStays(g.Events, func(facts.Client) bool { return true })
+	leading := g.longestKeptUp()
+	for _, p := range g.Partitions {
+		if _, blocked := g.blocker(p); blocked || !p.hasUnread() || p.Unread.IsZero() || r.Has(Stuck) {
+			continue
+		}
+		d := Diagnosis{Code: Stuck, Command: showRecord(p, p.Next())}
+		futile := filter(stays, func(s stay) bool { return s.join.Time.After(moved) && s.join.Time.After(p.Unread) })
+		switch last, hung := g.leftHanging(p, moved); {
+		case hung:
+			d.Message = fmt.Sprintf("Partition %s had not moved for %s when %s left the group, %s ago.", p, span(g.progress(p).Waited), who(last.Client), span(g.Now.Sub(last.Time)))
+			d.Remedy = "The consumer probably hangs, and has left because of max.poll.interval.ms. Read its log, and restart it."
+		case len(futile) >= 4 && g.Now.Sub(futile[len(futile)-1].end.Time) < 2*recent && !r.Has(SlowPoll):
+			d.Message = fmt.Sprintf("Partition %s has not moved, although members have joined and left %d times in %s.", p, len(futile), span(g.Now.Sub(futile[0].join.Time)))
+			d.Remedy = "The consumer probably crashes at each start, perhaps on the next record. Read its log."
+		case g.isLeftBehind(p, leading[p.Topic]):
+			d.Message = fmt.Sprintf("Partition %s does not move, although the group keeps up in other partitions of that topic.", p)
+			d.Remedy = "The group has no members, so the application assigns the partitions itself. Its reader of this partition has probably stopped."
+		default:
+			continue
+		}
+		r.add(d)
+	}
+}
+
+// leftHanging reports whether the last member has left after a whole poll interval without progress.
+func (g *Group) leftHanging(p Partition, moved time.Time) (last facts.Event, hung bool) {
+	left := eventsAfter(g.Events, g.Now.Add(-24*time.Hour), departures...)
+	if len(g.Members) > 0 || len(left) == 0 {
+		return last, false
+	}
+	last, h := left[len(left)-1], g.progress(p)
+	least := max(millis(last.PollIntervalMs)*4/5, 3*h.UsualWait, settled) // the last commit and its sample come after the last poll
+	return last, last.Kind == facts.MemberLeft && h.Waited >= least && last.Time.Sub(moved) >= least
+}
+
+// longestKeptUp returns, for each topic of a group without members, the partition that has kept up for longest.
+func (g *Group) longestKeptUp() map[string]facts.Progress {
+	if len(g.Members) > 0 || g.workOfMembers()[nil].hasBacklog {
+		return nil
+	}
+	leading := map[string]facts.Progress{}
+	for _, p := range g.Partitions {
+		h := g.progress(p)
+		running := h.KeptUp && g.Now.Sub(time.Unix(h.MovedAt, 0)) < max(settled, 2*h.MovePause)
+		if best, some := leading[p.Topic]; running && (!some || h.KeptUpSince < best.KeptUpSince) {
+			leading[p.Topic] = h
+		}
+	}
+	return leading
+}
+
+// isLeftBehind reports whether another partition has kept up for several commits while p has stood before a record.
+func (g *Group) isLeftBehind(p Partition, other facts.Progress) bool {
+	h := g.progress(p)
+	from := max(other.KeptUpSince, h.MovedAt, p.Unread.Unix())
+	return time.Duration(other.MovedAt-from)*time.Second >= max(2*time.Minute, 3*other.MovePause, 3*h.MovePause)
+}
