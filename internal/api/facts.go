@@ -46,6 +46,11 @@ func (h *Handler) addFacts(ctx context.Context, r *Request, query []byte, resp *
 	}
 	v := viewer{h, r, h.probes(r, acl.Describe, acl.Cluster, acl.ClusterName)}
 	report := &facts.Report{Now: h.Now(), Since: h.Activity.Since(), Transactions: map[string][]facts.Event{}}
+	for b := range h.Controller.Image().Brokers() {
+		if b.Fenced { // Metadata hides it, so the sender does not ask it
+			report.Missing = append(report.Missing, b.ID)
+		}
+	}
 	v.addTopics(report, v.visible(acl.Topic, q.Topics))
 	v.addGroups(ctx, report, v.visible(acl.Group, q.Groups))
 	for _, id := range v.visible(acl.TransactionalID, q.TransactionalIDs) {

@@ -71,6 +71,9 @@ func explainLag(w io.Writer, lag client.GroupLag) {
 	if lag.Blocked > 0 {
 		fmt.Fprintf(w, "\nrecords behind an open transaction: %d (they are in the lag, but read_committed cannot read them yet)\n", lag.Blocked)
 	}
+	if lag.WatchedSince.IsZero() && lag.Incomplete == "" && lag.RetainedLag > 0 {
+		fmt.Fprintln(w, "\nThis cluster keeps no history of the lag, so Ottla cannot tell whether the group is stuck.")
+	}
 	unwatched := lag.LagSeconds > lag.Now.Sub(lag.WatchedSince).Seconds()
 	if len(lag.Diagnoses) > 0 || unwatched || lag.Error != nil && len(lag.Events) > 0 {
 		writeEvents(w, lag.Diagnosed)

@@ -58,7 +58,7 @@ func mergeFacts(answers []factsAnswer) (merged *facts.Report, err error) {
 		merged.Merge(a.report)
 	}
 	if merged != nil {
-		merged.Missing = slices.Sorted(slices.Values(missing))
+		merged.Missing = slices.Compact(slices.Sorted(slices.Values(append(missing, merged.Missing...))))
 	}
 	if slices.ContainsFunc(answers, func(a factsAnswer) bool { return a.err == nil }) {
 		return merged, nil

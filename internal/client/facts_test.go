@@ -58,7 +58,8 @@ func TestFactsOfCluster(t *testing.T) {
 		}
 
 		r.Hosts[3].Kill()
-		if report, err = client.AskFacts(r.Context(), r.Kafka, facts.Query{}); err != nil || report == nil {
+		clienttest.Elapse(time.Minute)
+		if report, err = client.AskFacts(r.Context(), r.Kafka, facts.Query{}); err != nil || report == nil || !slices.Equal(report.Missing, []int32{3}) {
 			r.Errorf("without broker 3: %+v, %v", report, err)
 		}
 		// Without tagged fields, a broker answers like one that does not know the query.

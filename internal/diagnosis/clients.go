@@ -23,7 +23,9 @@ func OfClients(report *facts.Report) (r Result) {
 		case c.TooOld != "":
 			r.add(Diagnosis{Code: OldClient, Remedy: "Upgrade its library.", Message: fmt.Sprintf("Client %s sends %s, which the brokers no longer support.", who(c.Client), c.TooOld)})
 		case c.Refusal != nil && now.Sub(c.Refusal.Time) < recent && (remedies[c.Refusal.Error] != "" || c.Refusal.Error == ""):
-			r.add(refusal(now, c.Client, *c.Refusal))
+			last := *c.Refusal
+			last.Request = "" // the count includes all kinds of requests
+			r.add(refusal(now, c.Client, last))
 		case c.ConnectRate >= busyConnectRate && c.Connects >= int64(c.Connections)+30:
 			r.add(Diagnosis{
 				Code:    ConnectionChurn,

@@ -208,6 +208,11 @@ func TestTroubledGroups(t *testing.T) {
 			a.depart(0, facts.MemberLeft, "")
 			a.run(3*time.Minute, func() { a.write(1); a.readIn(0, 100) })
 		}},
+		{"stuck since before the coordinator has changed", "stuck", "for at least 19 minutes", func(a *application) {
+			a.run(time.Hour, func() { a.write(1) })
+			a.Since, a.Lag = a.Now, &facts.LagHistory{}
+			a.run(20*time.Minute, a.idle)
+		}},
 		{"a quota", "falling_behind", "A quota pauses one", func(a *application) {
 			a.fetches(facts.Position{}, facts.Position{Partition: 1})
 			a.Topics[0].Readers[0].Throttled = 0.9

@@ -87,7 +87,7 @@ func (g *Group) stuck(r *Result, lag trend) {
 		case repeats && h.Waited > h.UsualWait && !r.Has(SlowPoll):
 			r.add(Diagnosis{
 				Code: Stuck, Command: showRecord(p, at.Repeated),
-				Message: fmt.Sprintf("Partition %s has not moved for %s, although %s keeps fetching offset %d.", p, span(h.Waited), who(p.Owner.Client), at.Repeated),
+				Message: fmt.Sprintf("Partition %s has not moved for %s, although %s keeps fetching offset %d.", p, g.stood(p, h.Waited), who(p.Owner.Client), at.Repeated),
 				Remedy:  "The consumer probably fails on that record. Make it handle or skip the record.",
 			})
 		case p.Committed == facts.Unknown:
@@ -111,7 +111,7 @@ func (g *Group) standing(r *Result, standing []Partition) {
 	d := Diagnosis{
 		Code: Stuck, Command: showRecord(p, p.Next()),
 		Message: fmt.Sprintf("Partition %s has not moved for %s, although %s has %s to commit there%s.",
-			p, span(g.progress(p).Waited), who(p.Owner.Client), count(p.End-p.Next(), "record"), likewise(len(standing)-1)),
+			p, g.stood(p, g.progress(p).Waited), who(p.Owner.Client), count(p.End-p.Next(), "record"), likewise(len(standing)-1)),
 		Remedy: "The consumer probably hangs, fails on the next record, or has stopped committing. Read its log.",
 	}
 	switch {
@@ -141,6 +141,14 @@ func (g *Group) notBegun() (records int64) {
 		}
 	}
 	return records
+}
+
+// stood words how long a partition has not moved. It may have stood before the coordinator began to watch.
+func (g *Group) stood(p Partition, waited time.Duration) string {
+	if g.progress(p).Moves == 0 && p.Unread.Before(g.Since) {
+		return "at least " + span(waited)
+	}
+	return span(waited)
 }
 
 // likewise ends a sentence about one partition that also holds for others.

@@ -41,7 +41,7 @@ type Report struct {
 
 	// Truncated is true if a list of clients was too long, and lacks those with the lowest load.
 	Truncated bool `json:"truncated,omitempty"`
-	// Missing has the brokers that gave no facts, because they failed or do not know the request.
+	// Missing has the brokers that gave no facts, because they are down, have failed or do not know the request.
 	Missing []int32 `json:"missing,omitempty"`
 }
 

@@ -10,6 +10,7 @@ import (
 func (r *Report) Merge(other *Report) {
 	r.Now, r.Since = later(r.Now, other.Now), later(r.Since, other.Since)
 	r.Truncated = r.Truncated || other.Truncated
+	r.Missing = append(r.Missing, other.Missing...)
 	r.Topics = mergeMaps(r.Topics, other.Topics, mergeTopics)
 	r.Groups = mergeMaps(r.Groups, other.Groups, mergeGroups)
 	r.Transactions = mergeMaps(r.Transactions, other.Transactions, mergeEvents)
