@@ -54,6 +54,7 @@ type fixture struct {
 	config     atomic.Pointer[config.Broker]
 	producer   atomic.Int64
 	session    *Session
+	handling   atomic.Bool // a handler is using session
 	clientID   string
 	principal  string
 	listener   string
@@ -249,6 +250,11 @@ func (x *fixture) request(req kmsg.Request) *Request {
 func (x *fixture) begin(ctx context.Context, req kmsg.Request) (*flight, error) {
 	x.Helper()
 	r := x.request(req)
+	if x.handling.CompareAndSwap(false, true) {
+		defer x.handling.Store(false)
+	} else { // a connection runs one handler at a time, so this request comes over another one
+		r.Session = &Session{ConnectionID: "2", Peer: x.session.Peer, ClientSoftwareName: "unknown", ClientSoftwareVersion: "unknown"}
+	}
 	e := find(req.Key())
 	if e == nil || !e.Serves(req.GetVersion()) && e.Key != apiVersionsKey {
 		x.Fatalf("%s %d is not served", kmsg.NameForKey(req.Key()), req.GetVersion())
