@@ -36,6 +36,16 @@ type BuilderOptions struct {
 	Codecs *Codecs
 }
 
+// OptionsOf returns the parts of b's header that stay when records are removed from b.
+func OptionsOf(b Batch) BuilderOptions {
+	return BuilderOptions{
+		BaseOffset: b.BaseOffset(), LeaderEpoch: b.LeaderEpoch(), LastOffsetDelta: b.LastOffsetDelta(),
+		Producer:      &ProducerInfo{ID: b.ProducerID(), Epoch: b.ProducerEpoch(), BaseSequence: b.BaseSequence()},
+		Transactional: b.IsTransactional(), Control: b.IsControl(), TimestampType: b.TimestampType(),
+		MaxTimestamp: NoTimestamp,
+	}
+}
+
 // ProducerInfo is the idempotent producer of a batch.
 type ProducerInfo struct {
 	ID           int64

@@ -97,7 +97,7 @@ func (f *cleanFilter) horizonOf(b record.Batch) *int64 {
 // rewrite builds b with the remaining records. It returns b unchanged if all records are
 // kept and horizon is its own.
 func (f *cleanFilter) rewrite(b record.Batch, horizon *int64) (out record.Batch, left int32, tombstones bool, err error) {
-	o := f.options(b)
+	o := record.OptionsOf(b)
 	o.DeleteHorizon, o.Compression, o.Level, o.Codecs = horizon, b.Compression(), record.DefaultLevel, f.codecs
 	if b.TimestampType() == record.LogAppendTime {
 		o.MaxTimestamp = b.MaxTimestamp()
@@ -147,7 +147,7 @@ func (f *cleanFilter) remove(offset int64) bool {
 // log does not need one. begins is true for the first batch of a leader epoch, and ends for the last
 // batch of a segment.
 func (f *cleanFilter) empty(b record.Batch, begins, ends bool) (record.Batch, error) {
-	o := f.options(b)
+	o := record.OptionsOf(b)
 	switch {
 	case ends || f.lastOfItsProducer(b):
 		o.MaxTimestamp = b.MaxTimestamp()
@@ -169,14 +169,4 @@ func (f *cleanFilter) lastOfItsProducer(b record.Batch) bool {
 		return b.LastOffset() == last.offset
 	}
 	return b.IsControl() && b.ProducerEpoch() == last.epoch
-}
-
-// options returns the parts of b's header that never change.
-func (f *cleanFilter) options(b record.Batch) record.BuilderOptions {
-	return record.BuilderOptions{
-		BaseOffset: b.BaseOffset(), LeaderEpoch: b.LeaderEpoch(), LastOffsetDelta: b.LastOffsetDelta(),
-		Producer:      &record.ProducerInfo{ID: b.ProducerID(), Epoch: b.ProducerEpoch(), BaseSequence: b.BaseSequence()},
-		Transactional: b.IsTransactional(), Control: b.IsControl(), TimestampType: b.TimestampType(),
-		MaxTimestamp: record.NoTimestamp,
-	}
 }
