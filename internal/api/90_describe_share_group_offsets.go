@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -40,13 +41,17 @@ func (h *Handler) inFlight(ctx context.Context, reqMeter *meter.Meter, group str
 		topic.TopicID = t.ID
 	}
 	for _, id := range asked.Partitions {
-		list, err := h.Shares.InFlight(ctx, state.NewKey(group, topic.TopicID, id))
+		list, order, err := h.Shares.InFlight(ctx, state.NewKey(group, topic.TopicID, id))
 		if reqMeter.Charge(len(list)*4*meter.Size[protocol.InFlight]()) != nil {
 			break
 		}
 		p := kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{Partition: id, StartOffset: state.Unset, Lag: state.Unset}
 		p.ErrorCode, p.ErrorMessage = shareError(err)
 		protocol.SetInFlight(&p.UnknownTags, list)
+		if order != nil {
+			text, _ := json.Marshal(order) // it has only numbers and strings
+			p.UnknownTags.Set(protocol.KeyOrderTag, text)
+		}
 		topic.Partitions = append(topic.Partitions, p)
 	}
 	return topic

@@ -112,7 +112,7 @@ func showShares(t testing.TB, resp *kmsg.ShareFetchResponse) string {
 				if err != nil || b.CheckCRC() != nil {
 					t.Fatal("a broken batch", err)
 				}
-				words, rest = append(words, fmt.Sprintf("[%d-%d]", b.BaseOffset(), b.LastOffset())), next
+				words, rest = append(words, showBatch(t, b)), next
 			}
 		}
 	}
@@ -120,6 +120,22 @@ func showShares(t testing.TB, resp *kmsg.ShareFetchResponse) string {
 		return "nothing"
 	}
 	return strings.Join(words, " ")
+}
+
+// showBatch prints the range of a batch. If that has gaps, the offsets of the records follow.
+func showBatch(t testing.TB, b record.Batch) string {
+	text := fmt.Sprintf("%d-%d", b.BaseOffset(), b.LastOffset())
+	if b.Count() > b.LastOffsetDelta() {
+		return "[" + text + "]"
+	}
+	var offsets []string
+	for r, err := range b.Records(record.NewCodecs()) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		offsets = append(offsets, fmt.Sprintf("%d%s", r.Offset, r.Key))
+	}
+	return "[" + text + ": " + strings.Join(offsets, " ") + "]"
 }
 
 // setConfigs sets configs of a resource.
@@ -149,13 +165,27 @@ func (c *client) shareOffsets() string {
 	return strings.Join(parts, ", ")
 }
 
-// inFlight returns the records in flight of the group "g" in partition 0 as text.
-func (c *client) inFlight() string {
+// askInFlight asks the leader about the group "g" in partition 0.
+func (c *client) askInFlight() kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition {
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{
 		GroupID: "g", Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: "t", Partitions: []int32{0}}},
 	}}}
 	protocol.SetInFlight(&req.UnknownTags, nil)
-	p := ask[*kmsg.DescribeShareGroupOffsetsResponse](c, 1, req).Groups[0].Topics[0].Partitions[0]
+	return ask[*kmsg.DescribeShareGroupOffsetsResponse](c, 1, req).Groups[0].Topics[0].Partitions[0]
+}
+
+func (c *client) keyOrder() (text string) {
+	p := c.askInFlight()
+	p.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == protocol.KeyOrderTag {
+			text = string(value)
+		}
+	})
+	return text
+}
+
+func (c *client) inFlight() string {
+	p := c.askInFlight()
 	list, err := protocol.InFlightOf(&p.UnknownTags)
 	if err != nil {
 		c.Fatal(err)
@@ -279,6 +309,12 @@ func (s *shareScript) adminCommand(c golden.Command) bool {
 		for _, n := range c.Words {
 			a.mustProduce("t", int32(c.Number("partition", 0)), slices.Repeat([]string{strings.Repeat("v", c.Number("bytes", 1))}, golden.Number(s, n))...)
 		}
+	case "produce-keys": // a batch for each word, with a record for each letter; a dot has no key
+		for _, keys := range c.Words {
+			s.produceKeys(strings.Repeat(keys, c.Number("times", 1)), int32(c.Number("partition", 0)), record.Compression(c.Number("codec", 0)))
+		}
+	case "key-order":
+		s.told.Line("%s", a.keyOrder())
 	case "produce-timeless": // a record without a timestamp
 		b := record.NewBuilder(record.BuilderOptions{})
 		b.Append(record.NoTimestamp, nil, nil)
@@ -318,6 +354,20 @@ func (s *shareScript) adminCommand(c golden.Command) bool {
 		return false
 	}
 	return true
+}
+
+func (s *shareScript) produceKeys(keys string, partition int32, codec record.Compression) {
+	b := record.NewBuilder(record.BuilderOptions{Compression: codec, Codecs: record.NewCodecs()})
+	for _, key := range []byte(keys) {
+		if key == '.' {
+			b.Append(time.Now().UnixMilli(), nil, nil)
+		} else {
+			b.Append(time.Now().UnixMilli(), []byte{key}, nil)
+		}
+	}
+	built, err := b.Build()
+	s.must(err)
+	s.outcome(ask[*kmsg.ProduceResponse](s.admin, 9, produceOf("t", partition, -1, built)).Topics[0].Partitions[0].ErrorCode)
 }
 
 func (s *shareScript) beginTransaction() {

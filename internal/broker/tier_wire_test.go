@@ -148,6 +148,36 @@ func TestShareGroupReadsTheBucket(t *testing.T) {
 	}, "share.coordinator.state.topic.num.partitions=1", "remote.list.offsets.request.timeout.ms=1000")
 }
 
+func TestKeysInOrderFromTheBucket(t *testing.T) {
+	t.Parallel()
+	withTiering(t, 1, func(t *testing.T, r *tierRig) {
+		r.create()
+		const keys, records = 3, 30
+		for i := range records {
+			r.put(fmt.Sprint(i%keys), fmt.Sprintf("%-97d", i), time.Now().UnixMilli())
+		}
+		r.awaitEvicted()
+		r.alter(kmsg.ConfigResourceTypeGroupConfig, "g", "share.auto.offset.reset", "earliest", "ottla.share.order", "key")
+		r.inject(objstore.OpGet, objstore.Fault{Delay: 200 * time.Millisecond})
+		m, got := r.world(1).joinShare(r.nodes[1]), ""
+		next := func(offset int) {
+			r.await("a record", func() bool { got = m.acquire(1); return got != "nothing" })
+			if want := fmt.Sprintf("%d-%[1]d×1 [%[1]d-%[1]d]", offset); got != want {
+				t.Fatalf("acquired %s, want %s", got, want)
+			}
+		}
+		next(0) // the member keeps it, so only the other keys go on
+		for offset := range records {
+			if offset%keys != 0 {
+				next(offset)
+				wantCode(t, "accept", int16(m.acknowledge(fmt.Sprintf("%d-%[1]d:accept", offset))), protocol.None)
+			}
+		}
+		wantCode(t, "accept", int16(m.acknowledge("0-0:accept")), protocol.None)
+		next(keys)
+	}, "share.coordinator.state.topic.num.partitions=1")
+}
+
 func TestFollowerWaitsForTheBucketWithOnePartitionOnly(t *testing.T) {
 	t.Parallel()
 	withTiering(t, 3, func(t *testing.T, r *tierRig) {

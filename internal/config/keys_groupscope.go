@@ -40,6 +40,10 @@ var groupScopeKeys = []Key{
 	key("share.renew.acknowledge.enable", Boolean, "true",
 		"Whether consumers of the share group may extend the lock of a record they are still working on.",
 		used),
+	key(ShareOrder, String, "none",
+		"With key, the share group gets a record only when all earlier records of its key in that partition are done. "+
+			"With none, records may overtake each other.",
+		oneOf("none", "key"), extension, used, since("0.7.0")),
 	key(backoffKey, Int, "0",
 		"Milliseconds that a record of the share group waits after its first release or expired lock. The wait doubles "+
 			"with each delivery, and other records pass meanwhile. 0 delivers it again at once.",

@@ -36,6 +36,7 @@ type ShareGroup struct {
 	ReadCommitted   bool          // share.isolation.level
 	Renew           bool          // share.renew.acknowledge.enable
 	DeadLetterCopy  bool          // errors.deadletterqueue.copy.record.enable
+	OrderByKey      bool          // ottla.share.order is key
 	OffsetResetSet  bool          // the group has its own share.auto.offset.reset
 	// OffsetReset is share.auto.offset.reset: how long before now the group
 	// starts, or one of the constants.
@@ -58,6 +59,12 @@ const (
 	DeadLetterTopic = "errors.deadletterqueue.topic.name"
 	DeadLetterCopy  = "errors.deadletterqueue.copy.record.enable"
 )
+
+// ShareOrder is the group's key that keeps the records of each key in order.
+const ShareOrder = "ottla.share.order"
+
+// OrdersByKey reports whether a value of ShareOrder switches the order on.
+func OrdersByKey(value string) bool { return strings.TrimSpace(value) == "key" }
 
 const (
 	backoffKey    = "ottla.share.retry.backoff.ms"
@@ -114,6 +121,8 @@ func (b *Broker) ShareGroup(configs map[string]string) ShareGroup {
 			g.Renew = strings.EqualFold(text, "true")
 		case "share.auto.offset.reset":
 			g.OffsetReset, g.OffsetResetSet = parseOffsetReset(text), true
+		case ShareOrder:
+			g.OrderByKey = OrdersByKey(text)
 		case backoffKey:
 			g.Backoff = time.Duration(groupNumber(name, text)) * time.Millisecond
 		case maxBackoffKey:

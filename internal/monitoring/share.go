@@ -30,6 +30,9 @@ func (s *scrape) shares(f share.Metrics) {
 			if p.BacksOff {
 				s.gauge("ottla_share_group_backoff_records", "Records that wait for the end of their backoff.", float64(p.Waiting), labels...)
 			}
+			if p.Ordered {
+				s.gauge("ottla_share_group_held_back_records", "Records that wait for an earlier record of their key.", float64(p.HeldBack), labels...)
+			}
 		})
 	}
 }

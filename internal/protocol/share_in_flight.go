@@ -15,6 +15,10 @@ import (
 // field too, with any number of InFlight one after the other.
 const InFlightTag = 10_000
 
+// KeyOrderTag follows InFlightTag in a partition of the response, if the group keeps keys in
+// order. Its value is a facts.KeyOrder as JSON.
+const KeyOrderTag = 10_092
+
 // AsksInFlight reports whether the body of a request ends with an empty InFlightTag.
 // Decode drops the field. A request without tagged fields never ends like that.
 func AsksInFlight(body []byte) bool {

@@ -147,6 +147,25 @@ func TestQueueOnThreeNodes(t *testing.T) {
 	u.await(ack("accept", last), 200)
 }
 
+func TestQueueKeepsKeysInOrder(t *testing.T) {
+	t.Parallel()
+	u := startQueues(t, 1, nil)
+	u.expect(`POST ~/topics {"topic_name":"t"}`, 201)
+	u.configureGroup("g", "ottla.share.order", "key")
+	cl, _ := u.kafka()
+	var records []*kgo.Record
+	for _, key := range []string{"a", "a", "b"} {
+		records = append(records, &kgo.Record{Topic: "t", Key: []byte(key), Value: []byte("v")})
+	}
+	u.check(nil, cl.ProduceSync(u.Context(), records...).FirstErr())
+	first := u.take("t", 0, 1)
+	u.expect(ack("accept", u.take("t", 2, 1)), 200)
+	u.expect("POST /queues/g/topics/t/receive", 200, nothing)
+	u.expect(ack("release", first), 200)
+	u.expect(ack("accept", u.take("t", 0, 2)), 200)
+	u.take("t", 1, 1)
+}
+
 // One leader has many records, and the others have one. Then many workers share the rest.
 func TestQueueWithSeveralLeaders(t *testing.T) {
 	t.Parallel()

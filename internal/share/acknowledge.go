@@ -114,7 +114,7 @@ func (s *session) acknowledgePartition(r *Request, tp state.TopicPartition, acks
 	if err != nil {
 		return nil, err
 	}
-	return p.acknowledge(s, acks, &r.Config)
+	return p.acknowledge(s, acks)
 }
 
 func hasType(acks []inflight.Ack, kind int8) bool {

@@ -14,8 +14,8 @@ import (
 	"ottla/internal/vfs"
 )
 
-// Region is a range of whole record batches in a segment file. It is readable
-// until Fetch.Release.
+// Region is a range of whole record batches in a segment file or in memory. It is
+// readable until Fetch.Release.
 type Region struct {
 	slice       *storage.Slice
 	pos, length int
@@ -49,38 +49,47 @@ func (s source) readLog(f *Fetch, maxBytes int, use func(from int64, read *repli
 		if s.readsDone < s.read {
 			return
 		}
-		s.configure(&f.request.Config)
+		s.configure()
+		err = s.readKeys(f) // if it fails, the records before the failure are still delivered
+		if s.err() != nil {
+			return
+		}
 		if _, ok := s.acquirable(); !ok {
 			if s.heldBack() {
 				f.unfinished = s.partition
 			}
 			return
 		}
-		s.followLog()
-		if s.err() != nil {
+		if s.followLog(); s.err() != nil {
 			return
 		}
-		from, _ := s.window.Next()
-		o := replica.ReadOptions{Offset: from, MaxBytes: maxBytes, MinOne: f.bytes == 0, CurrentLeaderEpoch: s.epoch, LastFetchedEpoch: replica.NoEpoch}
-		o.EvictedBytes = f.evictedBytes
-		if s.config.ReadCommitted {
-			o.Isolation = replica.ReadCommitted
-		}
-		var read replica.Read
-		switch read, err = s.replica.Read(o); {
-		case errors.Is(err, storage.ErrOffsetOutOfRange):
-			f.unfinished, err = s.partition, nil // the log start has just moved; the next try follows it
-		case err != nil:
-		case read.Records.Len() > 0:
-			err = use(from, &read)
-		case read.Evicted:
-			f.unfinished = s.partition
+		if from, ok := s.window.Next(); ok {
+			err = s.readAt(f, replica.ReadOptions{Offset: from, MaxBytes: maxBytes, MinOne: f.bytes == 0}, use)
 		}
 	})
 	if err == nil {
 		err = s.err()
 	}
 	return err
+}
+
+// readAt calls use if the log has records at o.Offset that the group may read now.
+func (s source) readAt(f *Fetch, o replica.ReadOptions, use func(from int64, read *replica.Read) error) error {
+	o.CurrentLeaderEpoch, o.LastFetchedEpoch, o.EvictedBytes = s.epoch, replica.NoEpoch, f.evictedBytes
+	if s.config.ReadCommitted {
+		o.Isolation = replica.ReadCommitted
+	}
+	switch read, err := s.replica.Read(o); {
+	case errors.Is(err, storage.ErrOffsetOutOfRange):
+		f.unfinished = s.partition // the log start has just moved; the next try follows it
+	case err != nil:
+		return err
+	case read.Records.Len() > 0:
+		return use(o.Offset, &read)
+	case read.Evicted:
+		f.unfinished = s.partition
+	}
+	return nil
 }
 
 // available returns the bytes from the next acquirable offset on, up to about limit.
@@ -103,12 +112,18 @@ func (s source) acquire(f *Fetch) error {
 			Member: f.session.member.ID, Deadline: s.lockDeadline(s.m.options.Elapsed()),
 			MaxRecords: f.limits.MaxRecords - f.records, Exact: f.limits.Exact, BatchSize: f.limits.BatchSize,
 		}
-		regions, err := scan(s.window, &a, from, read, limit)
+		var regions []Region
+		var err error
+		if s.config.OrderByKey {
+			regions, err = s.scanByKey(f, &a, from, read, limit)
+		} else {
+			regions, err = scan(s.window, &a, from, read, limit)
+		}
 		if a.Outdated > 0 {
 			s.reportOutdated(from, a.Outdated)
 		}
 		if a.Records == 0 {
-			if next, ok := s.acquirable(); ok && next > from {
+			if next, ok := s.acquirable(); ok && next > from && f.records < f.limits.MaxRecords {
 				f.unfinished = s.partition
 				f.signal() // all that was read is archived or outdated; more follows
 			}
@@ -139,33 +154,50 @@ func (r *Result) Bytes() (n int) {
 // maxRegions bounds the pieces of one partition in a response.
 const maxRegions = 256
 
-// scan offers the record batches of a read to a window, and returns those to
-// send. It archives aborted batches and the holes that compaction left.
-func scan(w *inflight.Window, a *inflight.Acquisition, from int64, read *replica.Read, limit timeLimit) (regions []Region, err error) {
+// scan offers the record batches of a read to a window, and returns those to send.
+func scan(w *inflight.Window, a *inflight.Acquisition, from int64, read *replica.Read, limit timeLimit) (regions []Region, _ error) {
+	err := eachBatch(w, from, read, func(header record.Batch, stored Region) bool {
+		switch first, last := header.BaseOffset(), header.LastOffset(); {
+		case limit.outdates(header) && header.IsControl():
+			w.Skip(first, last)
+		case limit.outdates(header):
+			w.Outdate(a, first, last)
+		case w.Acquire(a, first, last):
+			regions = appendRegion(regions, stored)
+		}
+		return !a.Done && len(regions) < maxRegions
+	})
+	return regions, err
+}
+
+// appendRegion appends r, or extends the last region by it.
+func appendRegion(regions []Region, r Region) []Region {
+	if n := len(regions); n > 0 && regions[n-1].slice == r.slice && regions[n-1].pos+regions[n-1].length == r.pos {
+		regions[n-1].length += r.length
+		return regions
+	}
+	return append(regions, r)
+}
+
+// eachBatch calls visit for the record batches of a read, until visit returns false. It
+// archives aborted and empty batches instead, and the holes that compaction left.
+func eachBatch(w *inflight.Window, from int64, read *replica.Read, visit func(header record.Batch, stored Region) bool) error {
 	aborts := replica.NewAborts(read.Aborted)
 	pos := 0
 	for header, err := range headers(&read.Records) {
 		if err != nil {
-			return regions, err
+			return err
 		}
 		first, last, size := header.BaseOffset(), header.LastOffset(), batchSize(header)
 		w.Skip(from, first-1)
-		switch n := len(regions); {
-		case aborts.Covers(header) || header.Count() == 0 || header.IsControl() && limit.outdates(header):
+		if aborts.Covers(header) || header.Count() == 0 {
 			w.Skip(first, last)
-		case limit.outdates(header):
-			w.Outdate(a, first, last)
-		case !w.Acquire(a, first, last):
-		case n > 0 && regions[n-1].pos+regions[n-1].length == pos:
-			regions[n-1].length += size
-		default:
-			regions = append(regions, Region{&read.Records, pos, size})
-		}
-		if from, pos = last+1, pos+size; a.Done || len(regions) == maxRegions {
+		} else if !visit(header, Region{&read.Records, pos, size}) {
 			break
 		}
+		from, pos = last+1, pos+size
 	}
-	return regions, nil
+	return nil
 }
 
 // batchSize returns the bytes of a batch. Its length field counts neither the

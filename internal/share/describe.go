@@ -3,47 +3,49 @@ package share
 import (
 	"context"
 
+	"ottla/internal/facts"
 	"ottla/internal/protocol"
 	"ottla/internal/share/inflight"
 	"ottla/internal/share/state"
 )
 
-// InFlight returns the unfinished records of a share partition that this node leads.
-// It changes nothing. If no member has the partition open it reads the stored state.
+// InFlight returns the unfinished records of a share partition that this node leads, and
+// what waits for them if the group keeps keys in order. It changes nothing. If no member
+// has the partition open it reads the stored state, and knows no keys.
 //
 // Errors: UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER,
 // COORDINATOR_NOT_AVAILABLE.
-func (m *Manager) InFlight(ctx context.Context, key state.Key) ([]protocol.InFlight, error) {
+func (m *Manager) InFlight(ctx context.Context, key state.Key) ([]protocol.InFlight, *facts.KeyOrder, error) {
 	img := m.options.Image()
 	if _, err := m.options.led(img, key.TopicPartition); err != nil || img.TopicByName(Topic) == nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if list, open := m.openInFlight(key); open {
-		return list, nil
+	if list, order, open := m.openInFlight(key); open {
+		return list, order, nil
 	}
 	ops := []state.Op{{Key: key, State: state.State{LeaderEpoch: state.Unset}}} // fences no leader
 	m.Persister.Do(ctx, state.Read, ops)
 	switch stored := ops[0]; protocol.CodeOf(stored.Err) {
 	case protocol.None:
-		return inflight.New(inflight.Rules{}, stored.StartOffset, stored.Batches).InFlight(), nil
+		return inflight.New(inflight.Rules{}, stored.StartOffset, stored.Batches).InFlight(), nil, nil
 	case protocol.InvalidRequest: // the group has not started on the partition
-		return nil, nil
+		return nil, nil, nil
 	default:
-		return nil, stored.Err
+		return nil, nil, stored.Err
 	}
 }
 
-func (m *Manager) openInFlight(key state.Key) (list []protocol.InFlight, open bool) {
+func (m *Manager) openInFlight(key state.Key) (_ []protocol.InFlight, _ *facts.KeyOrder, open bool) {
 	m.mu.Lock()
 	p := m.partitions[key]
 	m.mu.Unlock()
 	if p == nil {
-		return nil, false
+		return nil, nil, false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.window == nil {
-		return nil, false
+		return nil, nil, false
 	}
-	return p.window.InFlight(), true
+	return p.window.InFlight(), p.window.KeyOrder(p.readableEnd(), m.options.Elapsed()), true
 }

@@ -33,7 +33,8 @@ type Limits struct {
 //  3. Without any the fetch joins the queues of its partitions and waits. An
 //     error ends the wait, unless it says that a partition does not exist.
 //  4. The fetch ends when the acknowledgements are committed. Their write runs
-//     during steps 2 and 3.
+//     during steps 2 and 3. If the group keeps keys in order, step 2 waits for
+//     that write, because the write frees the next records of those keys.
 type Fetch struct {
 	request *Request
 	limits  Limits
@@ -84,6 +85,9 @@ func (m *Manager) Fetch(ctx context.Context, r *Request, forget []state.TopicPar
 	if detached {
 		defer f.session.endDetached()
 		f.awaitReads(ctx)
+	}
+	if r.Config.OrderByKey {
+		r.awaitWrites(ctx)
 	}
 	if len(f.sources) > 0 {
 		if !f.try(limits.MinBytes) {
@@ -179,7 +183,7 @@ func (f *Fetch) try(minBytes int) bool {
 		return false
 	}
 	for _, from := range f.sources {
-		if f.records >= f.limits.MaxRecords || f.bytes >= f.limits.MaxBytes || len(f.slices) == maxSlices {
+		if f.records >= f.limits.MaxRecords || f.bytes >= f.limits.MaxBytes || len(f.slices) >= maxSlices {
 			break
 		}
 		before := f.records

@@ -32,6 +32,8 @@ type Manager struct {
 	memoryRefusals atomic.Int64
 	// forwarders has a token for each batch of dead letters in memory.
 	forwarders chan struct{}
+	// decoders has a token for each compressed batch whose records are being read.
+	decoders chan struct{}
 
 	mu              sync.Mutex // memory only
 	sessions        map[Member]*session
@@ -42,6 +44,7 @@ type Manager struct {
 // NewManager returns a manager without sessions.
 func NewManager(o Options) *Manager {
 	m := &Manager{options: &o, sessions: map[Member]*session{}, partitions: map[state.Key]*partition{}, forwarders: make(chan struct{}, maxForwarders)}
+	m.decoders = make(chan struct{}, maxDecoders)
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.Coordinator = newCoordinator(m.options)
 	m.Persister = &Persister{options: m.options, local: m.Coordinator, ctx: m.ctx, queues: map[route][]*remoteOp{}}

@@ -56,6 +56,9 @@ type LedMetrics struct {
 	// Waiting are in their backoff. BacksOff says that the group has one.
 	Waiting  int64
 	BacksOff bool
+	// HeldBack wait for an earlier record of their key. Ordered says that the group keeps keys in order.
+	HeldBack int64
+	Ordered  bool
 }
 
 // StoredMetrics tell how far a group is in a partition. Lag may be state.Unset.
@@ -75,7 +78,8 @@ func (m *Manager) Metrics(ctx context.Context, n int) Metrics {
 	for _, p := range open {
 		p.mu.Lock()
 		if w := p.window; w != nil {
-			f.Led = append(f.Led, LedMetrics{p.key, w.Count(inflight.Acquired), w.Count(inflight.Archiving), w.Waiting(), w.Rules.Backoff > 0})
+			held, ordered := w.HeldBack()
+			f.Led = append(f.Led, LedMetrics{p.key, w.Count(inflight.Acquired), w.Count(inflight.Archiving), w.Waiting(), w.Rules.Backoff > 0, held, ordered})
 		}
 		p.mu.Unlock()
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/share/inflight"
@@ -28,7 +29,8 @@ import (
 //  5. Waiting fetches form a queue. New records wake only the first. When that
 //     one leaves it wakes the next, if records are left.
 //  6. The partition closes when it is fenced or the leader epoch ends. It also
-//     closes when it has no session, lock or backoff, and nothing to write.
+//     closes when it has no session, lock or backoff, and nothing to write. After
+//     a detached fetch, it keeps the keys that it has read for another minute.
 //
 // Rejected: every fetch watches the replica, as in Fetch. One record would wake
 // a hundred members, and only one gets it.
@@ -47,14 +49,21 @@ type partition struct {
 	// detached is set once a detached fetch has attached.
 	detached atomic.Bool
 
-	mu       xsync.Mutex
-	window   *inflight.Window // nil until the state is read
-	config   config.ShareGroup
+	mu     xsync.Mutex
+	window *inflight.Window // nil until the state is read
+	config config.ShareGroup
+	// configFrom is the node's config and the offset of the metadata from which config was made.
+	configFrom struct {
+		node   *config.Broker
+		offset int64
+	}
 	sessions int
 	waiting  []*Fetch
 	timer    *time.Timer
 	expiry   time.Duration // when timer fires; 0 if it is stopped
 	charged  int64         // to Manager.bytes
+	// keysKept is until when the partition stays open for the keys that it has read; 0 afterwards.
+	keysKept time.Duration
 
 	// readsWanted counts the sessions that attached. readsDone is its value at
 	// the start of the last successful read.
@@ -148,7 +157,7 @@ func (p *partition) proceed() {
 		}
 		p.charge(partitionBytes + p.window.Bytes())
 	}
-	if p.sessions == 0 && p.readsWanted > 0 && !p.syncing && !p.forwarding && (p.window == nil || p.window.NextDeadline() == 0) {
+	if p.sessions == 0 && p.readsWanted > 0 && !p.syncing && !p.forwarding && p.keysKept == 0 && (p.window == nil || p.window.NextDeadline() == 0) {
 		p.close(replica.ErrNotLeader)
 	}
 }
@@ -181,22 +190,23 @@ func (p *partition) followLog() {
 	}
 }
 
-// configure puts the current configs of the group in force.
-func (p *partition) configure(c *config.ShareGroup) {
-	p.config = *c
+// configure puts the current configs of the group in force. It does not take those of
+// a request: a fetch that has waited would bring back old ones.
+func (p *partition) configure() {
+	c, from := &p.config, &p.configFrom
+	if node, img := p.m.options.Config(), p.m.options.Image(); node != from.node || img.Offset != from.offset {
+		*c, from.node, from.offset = node.ShareGroup(img.Configs(metadata.ResourceGroup, p.key.Group)), node, img.Offset
+	}
+	used, memory := p.m.bytes.Load(), p.m.memory()
 	p.window.Rules = inflight.Rules{
 		DeliveryLimit: c.DeliveryLimit, MaxLocks: c.MaxLocks, DeadLetters: c.DeadLetterTopic != "",
 		Backoff: c.Backoff, MaxBackoff: c.MaxBackoff,
+		FewKeys: used > memory/2, // keys must leave room for new sessions
 	}
-	if p.m.bytes.Load() > p.m.memory() && p.window.Bytes() > partitionBytes {
+	if used > memory && p.window.Bytes() > partitionBytes {
 		p.window.Rules.MaxLocks = 1 // memory is short: a large window takes no new records
 	}
-}
-
-// reconfigure is configure outside a request.
-func (p *partition) reconfigure() {
-	c := p.m.GroupConfig(p.key.Group)
-	p.configure(&c)
+	p.window.OrderByKey(c.OrderByKey)
 }
 
 // lockDeadline returns the deadline of a lock that begins now. The timer fires
@@ -216,11 +226,14 @@ func (p *partition) expireBy(deadline, now time.Duration) {
 }
 
 func (p *partition) expire() {
-	p.reconfigure()
+	p.configure()
 	now := p.m.options.Elapsed()
 	p.m.counters.Expired.Add(p.window.Expire(now))
-	p.expiry = 0
+	if p.expiry = 0; p.keysKept <= now {
+		p.keysKept = 0
+	}
 	p.expireBy(p.window.NextDeadline(), now)
+	p.expireBy(p.keysKept, now)
 }
 
 // acquirable returns the next offset to acquire, if the log has it.
@@ -229,16 +242,22 @@ func (p *partition) acquirable() (int64, bool) {
 	if !ok || p.failing {
 		return 0, false
 	}
+	return next, next < p.readableEnd()
+}
+
+// readableEnd returns the offset below which the group may read.
+func (p *partition) readableEnd() int64 {
 	if p.config.ReadCommitted {
-		return next, next < p.replica.LastStableOffset()
+		return p.replica.LastStableOffset()
 	}
-	return next, next < p.replica.HighWatermark()
+	return p.replica.HighWatermark()
 }
 
 // heldBack tells whether records may wait for the leader's own writes: of dead letters, or of the state.
 func (p *partition) heldBack() bool {
 	next, hasRoom := p.window.Next()
-	return next < p.replica.HighWatermark() && (p.failing || !hasRoom && p.forwarding)
+	unread, _ := p.window.NextUnread()
+	return next < p.replica.HighWatermark() && (p.failing || !hasRoom && p.forwarding || p.config.OrderByKey && unread < 0)
 }
 
 // wake wakes the first waiting fetch if there is a record for it. A fetch with
@@ -247,7 +266,7 @@ func (p *partition) wake() {
 	if len(p.waiting) == 0 || p.window == nil {
 		return
 	}
-	if _, ok := p.acquirable(); !ok {
+	if _, ok := p.acquirable(); !ok && !p.hasUnreadKeys() {
 		return
 	}
 	for _, f := range p.waiting {
@@ -287,8 +306,12 @@ func (p *partition) attach() (read uint64, ok bool) {
 func (p *partition) detach(s *session) {
 	p.change(func() {
 		p.sessions--
-		if p.window != nil && !s.detached {
-			p.reconfigure()
+		switch {
+		case p.window == nil:
+		case s.detached:
+			p.keepKeys()
+		default:
+			p.configure()
 			p.window.ReleaseAll(s.member.ID)
 		}
 	})
@@ -302,13 +325,13 @@ func (p *partition) heldBy(member string) bool {
 
 // acknowledge applies acks. It returns the write that stores them, nil if
 // everything is stored.
-func (p *partition) acknowledge(s *session, acks []inflight.Ack, c *config.ShareGroup) (w *write, err error) {
+func (p *partition) acknowledge(s *session, acks []inflight.Ack) (w *write, err error) {
 	open := p.change(func() {
 		if p.window == nil {
 			err = protocol.InvalidRecordState
 			return
 		}
-		p.configure(c)
+		p.configure()
 		start, now := p.window.Start(), p.m.options.Elapsed()
 		if s.detached && acks[0].First < start { // a window would ignore it, although another member may have finished it
 			err = protocol.Errorf(protocol.InvalidRecordState, "Offset %d is done.", acks[0].First)
@@ -317,7 +340,7 @@ func (p *partition) acknowledge(s *session, acks []inflight.Ack, c *config.Share
 		if err = p.window.Acknowledge(s.member.ID, acks, now, p.lockDeadline(now)); err != nil {
 			return
 		}
-		if c.Backoff > 0 {
+		if p.config.Backoff > 0 {
 			p.expireBy(p.window.NextDeadline(), now)
 		}
 		p.m.counters.count(acks, start)

@@ -131,6 +131,7 @@ func (p *partition) write() error {
 			p.window.Unsaved()
 		} else {
 			p.storedStart, p.storedComplete = update.StartOffset, update.Complete
+			p.window.Stored(update.StartOffset, update.Batches)
 		}
 	})
 	w.finish(err)
@@ -162,7 +163,8 @@ func (p *partition) read(wanted uint64) error {
 		p.next, p.failing = nil, false
 		p.stateEpoch, p.storedStart, p.storedComplete = s.StateEpoch, s.StartOffset, 0
 		p.window = inflight.New(inflight.Rules{}, s.StartOffset, s.Batches)
-		p.reconfigure()
+		p.configure()
+		p.window.Stored(s.StartOffset, s.Batches)
 		p.followLog()
 	})
 	return nil

@@ -17,7 +17,7 @@ func (p *partition) timeLimit() timeLimit {
 		return 0
 	}
 	now, configsKnown := p.m.options.Expiry()
-	p.reconfigure() // a fetch that has waited has old configs
+	p.configure() // configsKnown holds only for configs that are read after it
 	if !configsKnown || p.config.RecordTTLMs == 0 {
 		return 0
 	}

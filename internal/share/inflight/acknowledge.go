@@ -146,7 +146,7 @@ func (w *Window) NextDeadline() (next time.Duration) {
 // retry is release with a backoff.
 func (w *Window) retry(r *run, now time.Duration) {
 	w.release(r)
-	if r.State == Available && w.backsOff() {
+	if r.State == Available && w.Rules.Backoff > 0 {
 		r.deadline = now + w.backoff(r.Deliveries)
 	}
 }

@@ -11,10 +11,16 @@ const overshoot = 10_000
 
 // Next returns the lowest offset that can be acquired. It returns false if the
 // window is full and has no available record.
-func (w *Window) Next() (int64, bool) { return w.nextFrom(w.start, w.room()) }
+func (w *Window) Next() (int64, bool) {
+	if w.order != nil {
+		offset, found := w.firstFree()
+		return offset, found && w.room().locks > 0
+	}
+	return w.nextFrom(w.start, w.room())
+}
 
 func (w *Window) nextFrom(offset int64, left room) (int64, bool) {
-	if w.backsOff() && left.locks <= 0 {
+	if w.sparse() && left.locks <= 0 {
 		return offset, false
 	}
 	for i := w.find(offset); i < len(w.runs); i++ {
@@ -23,7 +29,7 @@ func (w *Window) nextFrom(offset int64, left room) (int64, bool) {
 		}
 	}
 	next := max(offset, w.end)
-	if w.backsOff() {
+	if w.sparse() {
 		return next, left.fresh > 0
 	}
 	return next, next-w.start < w.Rules.MaxLocks
@@ -31,7 +37,8 @@ func (w *Window) nextFrom(offset int64, left room) (int64, bool) {
 
 // Acquisition is what one fetch takes from one window. The caller sets the
 // first five fields and passes it to Acquire or Outdate with each record batch of the log,
-// from Next on, until Done.
+// from Next on, until Done. A window that is ordered by key has Portion and AcquireRecord
+// in the place of Acquire.
 type Acquisition struct {
 	Member string
 	// Deadline is when the locks expire.
@@ -102,7 +109,7 @@ func (w *Window) take(a *Acquisition, first, last int64, each func(from int64) i
 func (w *Window) reach(a *Acquisition, first int64) Batch {
 	if first < w.end {
 		found := w.runs[w.find(first)].Batch
-		if w.backsOff() {
+		if w.sparse() {
 			found.Last = min(found.Last, first+a.left.locks-1)
 		}
 		return found
@@ -111,7 +118,7 @@ func (w *Window) reach(a *Acquisition, first int64) Batch {
 	if a.Exact {
 		beyond = 0
 	}
-	if w.backsOff() {
+	if w.sparse() {
 		return Batch{Last: first + min(a.left.locks+beyond, a.left.fresh) - 1}
 	}
 	return Batch{Last: w.start + w.Rules.MaxLocks + beyond - 1}
@@ -149,9 +156,7 @@ func (w *Window) acquireRun(a *Acquisition, first, last, size int64) int64 {
 	if end := first + a.MaxRecords - a.Records - 1; a.Exact && last >= end {
 		last, a.Done = end, true
 	}
-	r := w.claim(a, first, last)
-	r.State, r.Deliveries, r.member, r.deadline = Acquired, r.Deliveries+1, a.Member, a.Deadline
-	a.add(r.Batch)
+	a.lock(w.claim(a, first, last))
 	return last + 1
 }
 
@@ -173,11 +178,13 @@ func (w *Window) portion(r *run, recordBatch, rangeSize int64) int64 {
 	return max(1, int64(r.suspects)>>(r.Deliveries-w.suspectFrom()+1))
 }
 
-func (a *Acquisition) add(b Batch) {
-	a.Records += b.Len()
+// lock gives a run to the member, and counts the delivery.
+func (a *Acquisition) lock(r *run) {
+	r.State, r.Deliveries, r.member, r.deadline = Acquired, r.Deliveries+1, a.Member, a.Deadline
+	a.Records += r.Len()
 	if n := len(a.Ranges); n > 0 && !a.Exact && a.Ranges[n-1].Len() >= a.BatchSize {
-		a.Ranges = append(a.Ranges, b)
+		a.Ranges = append(a.Ranges, r.Batch)
 		return
 	}
-	a.Ranges = appendBatch(a.Ranges, b)
+	a.Ranges = appendBatch(a.Ranges, r.Batch)
 }

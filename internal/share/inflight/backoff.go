@@ -2,8 +2,8 @@ package inflight
 
 import "time"
 
-// With a backoff, the start offset may wait for a long time. So such a window is
-// not bounded by its length, but by its unfinished records:
+// With a backoff, or an order of keys, the start offset may wait for a long time. So such a
+// window is sparse. It is not bounded by its length, but by its unfinished records:
 //
 //  1. Rules.MaxLocks bounds the records that are Acquired or Archiving.
 //  2. Ten times as many may be unfinished, and at most maxUnfinished.
@@ -12,7 +12,9 @@ import "time"
 // So there are at most 2 × maxUnfinished runs, and as many stored batches.
 const maxUnfinished = 20_000
 
-func (w *Window) backsOff() bool { return w.Rules.Backoff > 0 }
+func (w *Window) sparse() bool { return w.Rules.Backoff > 0 || w.order != nil }
+
+func (w *Window) unfinishedLimit() int64 { return min(10*w.Rules.MaxLocks, maxUnfinished) }
 
 // backoff returns the wait after so many deliveries.
 func (w *Window) backoff(deliveries int16) time.Duration {
@@ -32,15 +34,15 @@ func (w *Window) Waiting() (n int64) {
 	return n
 }
 
-// room is how many more records a window with a backoff may lock, and how many
+// room is how many more records a sparse window may lock, and how many
 // of them may be after its end.
 type room struct{ locks, fresh int64 }
 
 func (w *Window) room() (left room) {
-	if !w.backsOff() {
+	if !w.sparse() {
 		return left
 	}
-	left = room{w.Rules.MaxLocks, min(10*w.Rules.MaxLocks, maxUnfinished)}
+	left = room{w.Rules.MaxLocks, w.unfinishedLimit()}
 	for i := range w.runs {
 		switch r := &w.runs[i]; r.State {
 		case Available:
@@ -60,5 +62,5 @@ func (w *Window) joinDone(r *run, next Batch) {
 }
 
 // farApart reports whether a second read of the log costs less than reading all
-// that lies between two offsets. Without a backoff a window is short anyway.
-func (w *Window) farApart(x, y int64) bool { return w.backsOff() && y-x > 1000 }
+// that lies between two offsets. A window that is not sparse is short anyway.
+func (w *Window) farApart(x, y int64) bool { return w.sparse() && y-x > 1000 }

@@ -3,8 +3,8 @@
 // delivered. It is pure: no clock, no lock, no I/O.
 //
 // Start reading at Window. acquire.go gives records out, acknowledge.go takes
-// them back, backoff.go lets them wait, and batch.go has the form in which they
-// are stored.
+// them back, backoff.go lets them wait, order.go keeps each key in order, and
+// batch.go has the form in which they are stored.
 package inflight
 
 import (
@@ -28,6 +28,8 @@ type Rules struct {
 	// Backoff is the wait after a record's first delivery, 0 for none. It doubles
 	// with each delivery, up to MaxBackoff.
 	Backoff, MaxBackoff time.Duration
+	// FewKeys makes a window that is ordered by key read only a few records ahead, to save memory.
+	FewKeys bool
 }
 
 // Window is the state of the offsets from the start offset of a share partition
@@ -54,8 +56,9 @@ type Window struct {
 	Rules Rules
 
 	start, end int64
-	runs       []run // ascending, without holes from start to end-1
-	changed    bool  // since the last call of Changes
+	runs       []run  // ascending, without holes from start to end-1
+	changed    bool   // since the last call of Changes
+	order      *order // nil unless the window is ordered by key
 }
 
 // run is a range of offsets in the same state.
@@ -93,7 +96,7 @@ func New(rules Rules, start int64, batches []Batch) *Window {
 func (w *Window) Start() int64 { return w.start }
 
 // Bytes returns about how much memory the window takes.
-func (w *Window) Bytes() int64 { return int64(cap(w.runs)) * runBytes }
+func (w *Window) Bytes() int64 { return int64(cap(w.runs))*runBytes + w.order.bytes() }
 
 const runBytes = 56
 
@@ -138,8 +141,12 @@ func (r *run) heldBy(member string) bool { return r.State == Acquired && r.membe
 // to deliver: retention or compaction removed it, or its transaction was
 // aborted. Locks in the range stay.
 func (w *Window) Skip(first, last int64) {
+	w.order.skip(first, last)
 	if last < max(first, w.start) {
 		return
+	}
+	if i := w.find(first); i < len(w.runs) && w.runs[i].Last >= last && w.runs[i].State.done() {
+		return // fetches pass the same offsets again while an earlier record is unfinished
 	}
 	w.extend(last + 1)
 	w.archive(first, last, Available)
@@ -272,7 +279,7 @@ func (w *Window) settle(from int64) {
 		case n > 0 && w.runs[n-1].joins(&r):
 			w.runs[n-1].Last = r.Last
 			w.runs[n-1].unsaved = w.runs[n-1].unsaved || r.unsaved
-		case n > 0 && w.backsOff() && r.State.done() && w.runs[n-1].State.done():
+		case n > 0 && w.sparse() && r.State.done() && w.runs[n-1].State.done():
 			w.joinDone(&w.runs[n-1], r.Batch)
 		default:
 			w.runs[n] = r

@@ -1,0 +1,125 @@
+package ottla_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla"
+)
+
+// queueLoad is a backlog in one partition, and the members of a share group that work it off.
+type queueLoad struct {
+	order                  string
+	workers, keys, records int
+	hot                    float64 // the share of the records that have one key
+	work                   time.Duration
+}
+
+// BenchmarkKeyOrder measures ottla.share.order with franz-go's defaults, on a node that flushes.
+// Run it with -benchtime 1x. "busy" is the mean number of workers at work, and "sent/size" is what
+// they receive over the size of the keys and values.
+func BenchmarkKeyOrder(b *testing.B) {
+	const work = 10 * time.Millisecond
+	for _, l := range []queueLoad{
+		{"key", 8, 200, 4000, 0, work}, {"key", 8, 200, 4000, 0.1, work}, {"key", 64, 10_000, 40_000, 0, work},
+		{"none", 8, 10_000, 1_000_000, 0, 0}, {"key", 8, 10_000, 1_000_000, 0, 0},
+	} {
+		b.Run(fmt.Sprintf("order=%s/workers=%d/keys=%d/hot=%v/work=%v", l.order, l.workers, l.keys, l.hot, l.work), func(b *testing.B) {
+			for b.Loop() {
+				l.run(b)
+			}
+		})
+	}
+}
+
+// received counts the bytes of ShareFetch responses.
+type received struct{ atomic.Int64 }
+
+func (r *received) OnBrokerRead(_ kgo.BrokerMetadata, key int16, bytes int, _, _ time.Duration, _ error) {
+	if key == kmsg.ShareFetch.Int16() {
+		r.Add(int64(bytes))
+	}
+}
+
+func (l queueLoad) run(b *testing.B) {
+	node, err := ottla.Start(b.Context(), ottla.Config{Dir: b.TempDir(), Properties: map[string]string{"offsets.topic.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1"}})
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer node.Close()
+	size := l.fill(b, node.Addr())
+	ctx, finish := context.WithTimeout(b.Context(), 5*time.Minute)
+	defer finish()
+	var bytes received
+	var done, busy, began, ended atomic.Int64
+	var workers sync.WaitGroup
+	for range l.workers {
+		client, err := kgo.NewClient(kgo.SeedBrokers(node.Addr()), kgo.ShareGroup("g"), kgo.ConsumeTopics("t"), kgo.WithHooks(&bytes))
+		if err != nil {
+			b.Fatal(err)
+		}
+		workers.Go(func() {
+			defer client.Close()
+			for ctx.Err() == nil {
+				records, start := client.PollFetches(ctx).NumRecords(), time.Now()
+				began.CompareAndSwap(0, start.UnixNano())
+				time.Sleep(time.Duration(records) * l.work)
+				busy.Add(int64(time.Since(start)))
+				if records > 0 && done.Add(int64(records)) >= int64(l.records) {
+					ended.Store(time.Now().UnixNano())
+					finish()
+				}
+			}
+		})
+	}
+	workers.Wait()
+	if done.Load() != int64(l.records) {
+		b.Fatalf("%d deliveries of %d records", done.Load(), l.records)
+	}
+	elapsed := time.Duration(ended.Load() - began.Load())
+	b.ReportMetric(float64(busy.Load())/float64(elapsed), "busy")
+	b.ReportMetric(float64(l.records)/elapsed.Seconds(), "records/s")
+	b.ReportMetric(float64(bytes.Load())/float64(size), "sent/size")
+}
+
+// fill writes the backlog in batches of 16 KiB, and configures the group. It returns the size of all keys and values.
+func (l queueLoad) fill(b *testing.B, addr string) (size int) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic("t"), kgo.ProducerBatchMaxBytes(16<<10))
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer client.Close()
+	if _, err := kadm.NewClient(client).CreateTopic(b.Context(), 1, 1, nil, "t"); err != nil {
+		b.Fatal(err)
+	}
+	configs := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "ottla.share.order", Value: &l.order}, {Name: "share.auto.offset.reset", Value: new("earliest")}},
+	}}}
+	if resp, err := configs.RequestWith(b.Context(), client); err != nil || resp.Resources[0].ErrorCode != 0 {
+		b.Fatal(resp, err)
+	}
+	dice, first := rand.New(rand.NewPCG(1, 0)), kgo.AbortingFirstErrPromise(client)
+	for range l.records {
+		key := dice.IntN(l.keys)
+		if dice.Float64() < l.hot {
+			key = 0
+		}
+		r := &kgo.Record{Key: fmt.Appendf(nil, "account-%d", key), Value: fmt.Appendf(nil, "%025x%025x%025x%025x", dice.Uint64(), dice.Uint64(), dice.Uint64(), dice.Uint64())}
+		size += len(r.Key) + len(r.Value)
+		client.Produce(b.Context(), r, first.Promise())
+	}
+	if err := first.Err(); err != nil {
+		b.Fatal(err)
+	}
+	return size
+}
