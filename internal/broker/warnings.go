@@ -60,6 +60,7 @@ func (n *Node) findings() []health.Finding {
 		n.security.Findings(),
 		n.budgets.Findings(),
 		controller.MemoryWarnings(id, img.NumPartitions(), img.ReplicasOn(id).All, n.static.Ottla.MemoryMax),
+		controller.ShareOrderWarnings(img, id),
 		cfg.Findings(),
 		n.reported.all(),
 		backup.RestoreWarnings(img, n.static, cfg),

@@ -94,7 +94,7 @@ func applyOps(v *view, at metadata.ConfigResource, ops []configOp, next map[stri
 				return nil, protocol.Errorf(protocol.InvalidConfig,
 					"The configuration value cannot be added because it exceeds the maximum value size of %d bytes.", math.MaxInt16)
 			}
-			if err := cmp.Or(checkExtension(v, at, op.name), checkTopicDurability(v, at, op.name)); err != nil {
+			if err := cmp.Or(checkExtension(v, at, op.name), checkTopicDurability(v, at, op.name), checkShareOrder(v, at, op.name, *value)); err != nil {
 				return nil, err
 			}
 		}

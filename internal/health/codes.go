@@ -183,6 +183,9 @@ var (
 	DeadLettersFailing = Define(OfNode, "dead_letters_failing",
 		"Dead letters cannot be written, so their share groups will stop.",
 		"Repair the dead-letter topic, or give the group another one.")
+	ShareOrderIgnored = Define(OfNode, "share_order_ignored",
+		"Share groups have `ottla.share.order=key`, but a broker runs Apache Kafka or an older release, which delivers their records in any order.",
+		"Upgrade or unregister that broker, or stop the members of the groups.")
 	UncleanElection = Define(OfNode, "unclean_election",
 		"Within the last hour, the broker began to lead partitions that may have lost records. New records reuse the offsets of the lost records. "+
 			"A committed transaction may have lost a part of its records.",
