@@ -34,17 +34,17 @@ func (a *App) describeGroups(ctx context.Context, cl *kgo.Client, names []string
 	if err != nil {
 		return err
 	}
-	failures := &items{app: a, names: client.GroupNames(ctx, cl)}
+	failures, diagnoser := &items{app: a, names: client.GroupNames(ctx, cl)}, client.Diagnoser{Client: cl}
 	for i, g := range groups {
 		failures.check("group "+g.Name, g.Error)
 		if g.Error != nil || g.Type != client.ShareGroup {
 			continue
 		}
-		if groups[i].InFlight, err = client.ListInFlight(ctx, cl, g.Name); err != nil {
+		if groups[i].InFlight, groups[i].KeyOrders, err = diagnoser.InFlight(ctx, g.Name); err != nil {
 			a.Notef("ottla: group %s: some records in flight are not shown: %s", g.Name, client.NewProblem(err, ""))
 		}
 	}
-	client.Diagnoser{Client: cl}.Groups(ctx, groups)
+	diagnoser.Groups(ctx, groups)
 	result := struct {
 		Groups []client.Group `json:"groups"`
 	}{groups}
@@ -53,6 +53,7 @@ func (a *App) describeGroups(ctx context.Context, cl *kgo.Client, names []string
 			if g.Error == nil {
 				writeGroup(w, g)
 				writeInFlight(w, g)
+				writeKeyOrders(w, g)
 			}
 		}
 	})

@@ -51,6 +51,9 @@ func (dg Diagnoser) group(ctx context.Context, g Group, lag *GroupLag) {
 	topics = slices.Compact(topics)
 	report, d := gatherFacts(ctx, dg.Client, facts.Query{Groups: []string{g.Name}, Topics: topics})
 	known := groupOf(report, g, lag.Partitions)
+	if known.KeyOrders = g.KeyOrders; known.Share && g.InFlight == nil {
+		_, known.KeyOrders, _ = dg.InFlight(ctx, g.Name) // the other facts tell something without these
+	}
 	known.Topics = dg.topicFacts(ctx, report, topics, ends)
 	for _, t := range known.Topics {
 		dg.addLogs(ctx, t, known.Partitions)

@@ -3,6 +3,8 @@ package client
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -11,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/facts"
+	"ottla/internal/fetch"
 	"ottla/internal/protocol"
 )
 
@@ -28,18 +32,43 @@ type RecordsInFlight struct {
 
 var deliveryStates = map[int8]string{0: "available", 1: "acquired", 3: "archiving"}
 
-// ListInFlight asks the leaders of a share group's partitions for the records in
-// flight. Apache Kafka tells none. After an error the other partitions are returned.
-func ListInFlight(ctx context.Context, cl *kgo.Client, group string) (all []RecordsInFlight, err error) {
-	led, err := laggingByLeader(ctx, cl, group)
+// InFlight asks the leaders of a share group's partitions for the records in flight, and for
+// the records that hold back their keys. Apache Kafka tells none. After an error the other
+// partitions are returned.
+func (dg Diagnoser) InFlight(ctx context.Context, group string) (all []RecordsInFlight, orders []facts.KeyOrder, err error) {
+	led, err := laggingByLeader(ctx, dg.Client, group)
 	for _, leader := range slices.Sorted(maps.Keys(led)) {
-		some, failed := leaderInFlight(ctx, cl.Broker(int(leader)), group, led[leader])
-		all, err = append(all, some...), cmp.Or(err, failed)
+		some, someOrders, failed := leaderInFlight(ctx, dg.Client.Broker(int(leader)), group, led[leader])
+		all, orders, err = append(all, some...), append(orders, someOrders...), cmp.Or(err, failed)
 	}
+	slices.SortFunc(orders, func(x, y facts.KeyOrder) int {
+		return ComparePartitions(Partition{Topic: x.Topic, Number: x.Partition}, Partition{Topic: y.Topic, Number: y.Partition})
+	})
+	dg.addBlockerKeys(ctx, orders)
 	slices.SortStableFunc(all, func(x, y RecordsInFlight) int {
 		return ComparePartitions(Partition{Topic: x.Topic, Number: x.Partition}, Partition{Topic: y.Topic, Number: y.Partition})
 	})
-	return all, err
+	return all, orders, err
+}
+
+// addBlockerKeys reads the keys of the blockers that hold back the most. It finds none if the user may not read the topic.
+func (dg Diagnoser) addBlockerKeys(ctx context.Context, orders []facts.KeyOrder) {
+	const maxPartitions = 10
+	if dg.HideKeys {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, DetailTimeout)
+	defer cancel()
+	worst := slices.SortedStableFunc(slices.Values(orders), func(x, y facts.KeyOrder) int { return cmp.Compare(y.Waiting, x.Waiting) })
+	for _, o := range worst[:min(len(worst), maxPartitions)] {
+		for i, b := range o.Blockers {
+			dg.glance(ctx, o.Topic, []*fetch.Scan{{Partition: o.Partition, Next: b.Offset, End: b.Offset + 1}}, func(r *kgo.Record) bool {
+				quoted := fmt.Sprintf("%.60q", r.Key)
+				o.Blockers[i].Key = new(quoted[1 : len(quoted)-1])
+				return false
+			})
+		}
+	}
 }
 
 // laggingByLeader returns the partitions in which a share group may have unfinished
@@ -60,7 +89,7 @@ func laggingByLeader(ctx context.Context, cl *kgo.Client, group string) (map[int
 	return led, err
 }
 
-func leaderInFlight(ctx context.Context, leader *kgo.Broker, group string, set kadm.TopicsSet) (all []RecordsInFlight, err error) {
+func leaderInFlight(ctx context.Context, leader *kgo.Broker, group string, set kadm.TopicsSet) (all []RecordsInFlight, orders []facts.KeyOrder, err error) {
 	asked := kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: group}
 	for _, t := range SortedPartitions(set) {
 		asked.Topics = append(asked.Topics, kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
@@ -69,7 +98,7 @@ func leaderInFlight(ctx context.Context, leader *kgo.Broker, group string, set k
 	protocol.SetInFlight(&req.UnknownTags, nil)
 	resp, err := req.RequestWith(ctx, leader)
 	if err != nil || len(resp.Groups) != 1 {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, t := range resp.Groups[0].Topics {
 		for _, p := range t.Partitions {
@@ -78,7 +107,14 @@ func leaderInFlight(ctx context.Context, leader *kgo.Broker, group string, set k
 			for _, f := range list {
 				all = append(all, RecordsInFlight{t.Topic, p.Partition, deliveryStates[f.State], f.Records, f.First, f.Last, f.Deliveries, f.Member})
 			}
+			p.UnknownTags.Each(func(tag uint32, value []byte) {
+				var o facts.KeyOrder
+				if tag == protocol.KeyOrderTag && json.Unmarshal(value, &o) == nil {
+					o.Topic, o.Partition = t.Topic, p.Partition
+					orders = append(orders, o)
+				}
+			})
 		}
 	}
-	return all, err
+	return all, orders, err
 }

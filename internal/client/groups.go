@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/facts"
 	"ottla/internal/protocol"
 )
 
@@ -75,6 +76,7 @@ type Group struct {
 	AssignmentEpoch *int32            `json:"assignment_epoch,omitempty"`
 	Members         []GroupMember     `json:"members"`
 	InFlight        []RecordsInFlight `json:"in_flight,omitempty"` // of a share group
+	KeyOrders       []facts.KeyOrder  `json:"key_order,omitempty"` // of a share group that keeps keys in order
 	Error           *Problem          `json:"error,omitempty"`
 	Diagnosed                         // by Diagnoser.Groups
 }

@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/client/display"
+	"ottla/internal/facts"
 )
 
 // groupTable lists the groups for which lagOf returns true.
@@ -168,10 +169,11 @@ func taskTable(members []client.GroupMember) *tableData {
 }
 
 func (c *call) showInFlight() {
-	all, err := client.ListInFlight(c.ctx, c.kafka, c.name)
+	all, orders, err := c.diagnoser().InFlight(c.ctx, c.name)
 	if err != nil {
 		c.addText("some records in flight are not shown: %s", client.NewProblem(err, ""))
 	}
+	c.showKeyOrders(orders)
 	if len(all) == 0 {
 		return
 	}
@@ -182,6 +184,22 @@ func (c *call) showInFlight() {
 			numberCell(f.FirstOffset), numberCell(f.LastOffset), numberCell(f.Deliveries), textCell(f.Member))
 	}
 	c.addTable(t)
+}
+
+func (c *call) showKeyOrders(orders []facts.KeyOrder) {
+	t := newTableData("TOPIC", "#PARTITION", "#OFFSET", "KEY", "#HELD BACK", "STATE", "#DELIVERIES", "#ALL WAITING", "LIMIT")
+	for _, o := range orders {
+		for _, b := range o.Blockers {
+			offset := numberCell(b.Offset)
+			offset.URL = (&message{topic: o.Topic, Partition: o.Partition}).recordURL("topic", count(b.Offset))
+			t.add(linkCell("topic", o.Topic), numberCell(o.Partition), offset, textCell(display.Optional(b.Key)), numberCell(b.Behind),
+				stateCell(b.State), numberCell(b.Deliveries), numberCell(o.Waiting), textCell(display.KeyLimit(o)))
+		}
+	}
+	if len(t.rows) > 0 {
+		c.addText("records that hold back their key")
+		c.addTable(t)
+	}
 }
 
 func (c *call) resetOffsets() error {

@@ -48,6 +48,8 @@ const (
 	CatchingUp          Code = "catching_up"
 	NoCommits           Code = "no_commits"
 	StartedAtEnd        Code = "started_at_end"
+	KeyStuck            Code = "key_stuck"
+	KeyLimit            Code = "key_limit"
 	RetentionNear       Code = "retention_near"
 	RecordsMissed       Code = "records_missed"
 	OffsetsReset        Code = "offsets_reset"

@@ -22,6 +22,8 @@ type Group struct {
 	// Topics are those of the partitions.
 	Topics  []Topic
 	Denials []facts.Event
+	// KeyOrders are set for a share group that keeps keys in order.
+	KeyOrders []facts.KeyOrder
 }
 
 // Member is a member of a group.
@@ -60,6 +62,7 @@ func OfGroup(g Group) (r Result) {
 	g.rebalances(&r)
 	g.movedOffsets(&r)
 	g.missedRecords(&r)
+	g.keyOrder(&r)
 	for _, t := range g.Topics {
 		t.deleted(&r)
 		t.similarTopics(&r)

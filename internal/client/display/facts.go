@@ -78,6 +78,14 @@ func EventDetails(e facts.Event) string {
 	return joinPresent("; ", parts...)
 }
 
+// KeyLimit shows a partition's limit on unfinished records, such as "20000 (reached)".
+func KeyLimit(o facts.KeyOrder) string {
+	if o.LimitReached {
+		return fmt.Sprint(o.Limit, " (reached)")
+	}
+	return fmt.Sprint(o.Limit)
+}
+
 func joinPresent(separator string, parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), separator)
 }
