@@ -119,6 +119,11 @@ var mutantEdits = []edit{
 	{file: "replication/read_ahead.go", find: `if ok && stored > c.stored {`, with: `@ if mutant.Is("report-covers-later-records") { stored = c.told.Offset }`},
 	{file: "replica/leadership.go", find: `if p.durable.Load()`, with: `@ && !mutant.Is("new-leader-counts-unflushed")`},
 
+	{file: "share/inflight/order.go", find: `var hash uint64`, with: `if mutant.Is("share-keys-ignored") { key = nil }; @`},
+	{
+		file: "share/sync.go", find: `update.StartOffset, update.Complete, update.Batches = p.window.Changes()`,
+		with: `@; if mutant.Is("share-key-freed-before-stored") { p.window.Stored(update.StartOffset, update.Batches) }`,
+	},
 	// Maintenance.
 	{file: "broker/join.go", find: `case !n.static.Metadata.NeverJoin`, with: `@ && !mutant.Is("voter-does-not-rejoin")`},
 	{file: "broker/join.go", find: `reason != nil && !n.votes()`, with: `@ && !mutant.Is("ready-before-voting")`},

@@ -32,6 +32,11 @@ var mutantPlans = map[string]func(*plan.Plan){
 		p.Duration = 2 * time.Minute
 		repeatFault(p, plan.Fault{Kind: plan.Deaf, For: 15 * time.Second, Node: plan.Leader}, 25*time.Second)
 	},
+	// The acknowledgement must be lost after the next record of its key has left.
+	"share-key-freed-before-stored": func(p *plan.Plan) {
+		p.Clients, p.Pace = []string{"key-worker", "key-worker", "key-worker"}, 20*time.Millisecond
+		repeatFault(p, plan.Fault{Kind: plan.Isolate, For: 6 * time.Second, Node: 1 + int(p.Seed)%len(p.Roles)}, 10*time.Second)
+	},
 	"configured-factor-lowered": func(p *plan.Plan) {
 		p.Early, p.Clients, p.Operations, p.Lasting = true, []string{"committer", "transactor"}, nil, nil
 		p.Faults = []plan.Fault{{Kind: plan.Kill, At: time.Duration(p.Seed%20) * 100 * time.Millisecond, For: 10 * time.Second, Node: len(p.Roles)}}

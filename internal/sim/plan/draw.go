@@ -75,7 +75,7 @@ func Draw(seed uint64) Plan {
 		{"plain-producer"}, {"churner"}, {"committer"}, {"watcher"}, {"admin"}, {"recreator"}, {"mover"}, {"sharer"}, {"compactor"},
 		{"member", "member"}, {"transactor", "transactor"}, {"copier", "copier"},
 	}, 0.5)...)...)
-	p.drawBackoff()
+	p.drawShareConfigs()
 	p.drawFaults(r)
 	if r.IntN(5) == 0 {
 		p.drawLull(r)
@@ -98,10 +98,17 @@ func Draw(seed uint64) Plan {
 // durabilityChanger is the client that gives a topic a durability of its own, and changes it.
 const durabilityChanger = "durability-changer"
 
-// drawBackoff has random numbers of its own, so that it changes nothing else in a seed's plan.
-func (p *Plan) drawBackoff() {
-	if r := rand.New(rand.NewPCG(p.Seed, 20)); slices.Contains(p.Clients, "sharer") && r.IntN(2) == 0 {
+// drawShareConfigs has random numbers of its own, so that it changes nothing else in a seed's plan.
+func (p *Plan) drawShareConfigs() {
+	if !slices.Contains(p.Clients, "sharer") {
+		return
+	}
+	r := rand.New(rand.NewPCG(p.Seed, 20))
+	if r.IntN(2) == 0 {
 		p.Backoff = between(r, 10*time.Millisecond, 500*time.Millisecond)
+	}
+	if r.IntN(2) == 0 {
+		p.Clients = append(p.Clients, "key-worker", "key-worker", "key-worker")
 	}
 }
 

@@ -48,6 +48,9 @@ func (c *client) createTopics(ctx context.Context) error {
 	if err := c.createDelayTopics(ctx); err != nil {
 		return err
 	}
+	if err := c.prepareKeyWorkers(ctx); err != nil {
+		return err
+	}
 	for _, t := range []struct {
 		name       string
 		partitions int32

@@ -106,7 +106,7 @@ func (w *Workload) Resume(o Options) {
 	w.options = o
 	w.clients = slices.DeleteFunc(w.clients, func(c *client) bool {
 		clear(c.table.committed)
-		return c.kind == "admin" || c.kind == "committer"
+		return c.kind == "admin" || c.kind == "committer" || c.kind == KeyWorker
 	})
 	w.start()
 }
