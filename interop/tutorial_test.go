@@ -21,7 +21,7 @@ var (
 	// A block of commands, or the output of the block before it.
 	tutorialBlock = regexp.MustCompile("(?s)```(\\w*)\n(.*?)```")
 	// One command that changes nothing. The page tells its reader to repeat such a command.
-	tutorialLook = regexp.MustCompile(`^(ottla (cluster (info|health)|group (lag|describe)|topic describe)|tail|cat \w)[^\n]*\n$`)
+	tutorialLook = regexp.MustCompile(`^(ottla (cluster (info|health)|group (lag|describe)|topic describe)|tail|sort|cat \w)[^\n]*\n$`)
 	// The ids of topics and of members differ in each run.
 	tutorialID = regexp.MustCompile(`\bid [\w-]{22}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 	// These lines depend on timing: the progress of --wait, and the shell's note on a killed job.

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -20,6 +22,30 @@ func TestGo(t *testing.T) {
 func TestPython(t *testing.T) {
 	python := filepath.Join(filepath.Dir(target.Installed(t, "example-python", ".stamp")), "bin", "python")
 	checkLanguage(t, "python", []string{python, "producer.py"}, []string{python, "consumer.py"})
+}
+
+// The milk of customer 2 fails twice, and that customer's salt must wait for it.
+func TestPythonWorkersKeepTheSequence(t *testing.T) {
+	t.Parallel()
+	python := filepath.Join(filepath.Dir(target.Installed(t, "example-python", ".stamp")), "bin", "python")
+	ottla, err := target.Binary()
+	must(t, err)
+	s := newShop(t, filepath.Join(examples, "python"))
+	s.ended(s.start(ottla, "group", "config", "shipping", "-b", s.addr,
+		"--set", "share.auto.offset.reset=earliest", "--set", "ottla.share.retry.backoff.ms=100", "--set", "ottla.share.order=key"), 0)
+	s.ended(s.start(python, "producer.py"), 0)
+	p := s.start(python, "worker.py")
+	s.await(p, func() error {
+		if shipped := strings.Count(p.out.Tail(100), "shipped"); shipped < len(orders) {
+			return fmt.Errorf("%d orders are shipped", shipped)
+		}
+		return nil
+	})
+	shipped := s.stop(p)
+	if milk, salt := slices.Index(shipped, "shipped "+orders[1]), slices.Index(shipped, "shipped "+orders[4]); len(shipped) != len(orders) || milk < 0 || salt < milk {
+		t.Errorf("the worker printed %q", shipped)
+	}
+	must(t, says(&p.log, "order 2 failed in delivery 2"))
 }
 
 func TestJava(t *testing.T) {

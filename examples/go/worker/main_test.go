@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -74,6 +75,49 @@ func TestRetriesAndDeadLetters(t *testing.T) {
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Errorf("the worker returned %v", err)
 	}
+}
+
+func TestOrdersOfACustomerStayInSequence(t *testing.T) {
+	cluster := ottlatest.Start(t, ottlatest.With(map[string]string{"offsets.topic.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1"}))
+	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+	defer stop()
+	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.Addrs()...), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	configure(ctx, t, client, map[string]string{"share.auto.offset.reset": "earliest", "ottla.share.retry.backoff.ms": "20", "ottla.share.order": "key"})
+	err = client.ProduceSync(ctx, kgo.KeyStringRecord("ann", `{"id":1}`), kgo.KeyStringRecord("ann", `{"id":2}`), kgo.KeyStringRecord("ann", `{"id":3}`)).FirstErr()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	// Three workers share the one partition. Order 1 fails twice.
+	shipped := make(chan int, 10)
+	var workers sync.WaitGroup
+	for range 3 {
+		workers.Go(func() {
+			_ = work(ctx, cluster.Addrs(), func(o order, delivery int32) error { // it returns when ctx ends
+				if o.ID == 1 && delivery < 3 {
+					return errors.New("the carrier is down")
+				}
+				shipped <- o.ID
+				return nil
+			})
+		})
+	}
+	for want := 1; want <= 3; want++ {
+		select {
+		case id := <-shipped:
+			if id != want {
+				t.Errorf("order %d was shipped, want order %d", id, want)
+			}
+		case <-ctx.Done():
+			t.Errorf("order %d was not shipped", want)
+		}
+	}
+	stop()
+	workers.Wait()
 }
 
 // configure does what `ottla group config shipping --set` does.
