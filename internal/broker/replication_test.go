@@ -289,6 +289,33 @@ func TestReplicasGoOnWithoutABadDisk(t *testing.T) {
 	}
 }
 
+// A broker gets a replica while its disk is full. At a start, that also happens to each replica without records.
+func TestReplicasBegunOnAFullDiskLeaveTheISR(t *testing.T) {
+	t.Parallel()
+	for id, role := range map[int32]string{1: "leader", 2: "follower"} {
+		t.Run(role, func(t *testing.T) {
+			onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
+				w := r.world(id)
+				w.leaveFree(0)
+				r.write("a")
+				r.await("the reserve is released", func() bool { return len(r.nodes[id].monitored.Load().Storage.Full()) > 0 })
+				r.place("u", allThree...)
+				u := func() *metadata.Partition { return r.image().TopicByName("u").Partition(0) }
+				req := produceOf("u", 0, -1, batch(nil, "b"))
+				req.TimeoutMillis = 1000
+				r.await("an acknowledged write", func() bool {
+					return ask[*kmsg.ProduceResponse](r.connect(u().Leader), 9, req).Topics[0].Partitions[0].ErrorCode == 0
+				})
+				if got := problems(r.nodes[id]); !strings.Contains(got, "[disk_full]") || slices.Contains(u().ISR, id) {
+					t.Errorf("ISR %v; problems: %s", u().ISR, got)
+				}
+				w.mem.SetCapacity(0)
+				r.await("a complete ISR", func() bool { return len(u().ISR) == 3 })
+			}, "replica.lag.time.max.ms=600000", "ottla.disk.reserve.bytes=1048576")
+		})
+	}
+}
+
 // A leader that does not know of its successor must not deny an offset, an epoch or a
 // sequence. Clients would give up their position, or write duplicates.
 func TestReplicasReplacedLeaderDeniesNothing(t *testing.T) {

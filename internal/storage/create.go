@@ -17,9 +17,8 @@ import (
 // files were removed in the last minute. In a topic with 10,000 partitions most are
 // idle at first, and clients wait for the response.
 //
-//  1. create checks that the name is unused and that the dir accepts records. The log
-//     is empty and exists only in memory. It has no segment of its own, and the periodic
-//     tasks do not visit it.
+//  1. create checks that the name is unused. The log is empty and exists only in memory.
+//     It has no segment of its own, and the periodic tasks do not visit it.
 //  2. The first append creates the folder, partition.metadata and the segment before
 //     it writes. So a record is never in a folder without its topic id (P14). The
 //     flush that makes the record durable also makes their names durable, or writes an
@@ -32,13 +31,14 @@ import (
 // same folders as Kafka. With 9,000 such partitions a stop took 24 seconds on ext4.
 // Kafka creates missing folders at its start. Rejected: creating the folders later in a
 // goroutine. It is the same work at an unexpected time, and a stop would have to wait
-// for it.
+// for it. Rejected: refusing step 1 on a full disk. A replica without a log cannot
+// leave the ISR, so as a leader it would block its partition until space is freed.
 
-// create sets up an empty log in memory, after it has checked that the dir accepts records and has no
+// create sets up an empty log in memory, after it has checked that the dir is online and has no
 // folder with the log's name.
 func (l *Log) create() error {
 	d := l.dir
-	if err := errors.Join(d.failed(), d.takesRecordsOf(l.tp.Topic)); err != nil {
+	if err := d.failed(); err != nil {
 		return err
 	}
 	if err := d.forget(l.key()); err != nil {
@@ -67,6 +67,20 @@ func (l *Log) nameIsFree() error {
 		return l.dir.writeFailed(err)
 	}
 	return fmt.Errorf("%w: the folder %s", ErrExists, l.path)
+}
+
+// ensureFolder is putOnDisk for a change without records. It refuses a new folder on a full disk, because
+// the folders of many new replicas would use up the reserve.
+func (l *Log) ensureFolder() error {
+	l.write.Lock()
+	defer l.write.Unlock()
+	if err := l.usable(); err != nil || !l.unmade {
+		return err
+	}
+	if err := l.dir.takesRecordsOf(l.tp.Topic); err != nil {
+		return err
+	}
+	return l.putOnDisk()
 }
 
 // putOnDisk makes the folder and the first segment of a log that has none yet. If an attempt fails on a

@@ -116,15 +116,6 @@ func (l *Log) InheritRemovals(batches []byte, highWatermark int64) error {
 	return nil
 }
 
-func (l *Log) ensureFolder() error {
-	l.write.Lock()
-	defer l.write.Unlock()
-	if err := l.usable(); err != nil {
-		return err
-	}
-	return l.putOnDisk()
-}
-
 // endOfHoles returns the offset after the last gap in batches that should begin at next, or 0 without a
 // gap. For a batch that lacks records, that is the end of the batch.
 func endOfHoles(batches []byte, next int64) (end int64) {

@@ -23,7 +23,7 @@ import (
 //  2. The first operation that runs out of space truncates the file. A write of
 //     records still fails. Checkpoints, snapshots and the metadata log on the same
 //     disk use the freed space.
-//  3. Records and new partitions are then rejected with a StorageError that satisfies
+//  3. Records and new folders are then rejected with a StorageError that satisfies
 //     IsNoSpace. Reads, deletes and metadata changes continue. Retention and deletions
 //     remove files without waiting for file.delete.delay.ms. Open transactions can end.
 //  4. The dir accepts records again when twice the file's size is free. This is
@@ -225,7 +225,7 @@ func (d *dir) outOfInodes() bool {
 	return err == nil && u.OutOfInodes()
 }
 
-// keepLastInodes stops records and new partitions before they have taken all inodes.
+// keepLastInodes stops records and new folders before they have taken all inodes.
 func (d *dir) keepLastInodes() {
 	if d.outOfInodes() {
 		d.releaseReserve()

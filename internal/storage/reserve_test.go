@@ -62,7 +62,7 @@ func (o *oneLog) refused() {
 	}
 }
 
-// TestReserve: on a full disk records and new partitions are refused, and
+// TestReserve: on a full disk records and new folders are refused, and
 // everything else goes on in the space that was kept: reads, checkpoints, the
 // metadata log, deletions, which free their space at once. Then records are
 // taken again, and the space is kept as before.
@@ -97,8 +97,15 @@ func TestReserve(t *testing.T) {
 	if err := o.m.MoveRecoveryPoints(); err != nil {
 		t.Fatal("checkpoint on a full disk:", err)
 	}
-	if _, err := o.m.Create(TopicPartition{Topic: "new"}, o.o.Default, [16]byte{}); !IsNoSpace(err) {
-		t.Fatal("a new partition on a full disk:", err)
+	added := must(o.m.Create(TopicPartition{Topic: "new"}, o.o.Default, [16]byte{}))(t)
+	if _, err := added.AppendAsLeader(batch(t, 1, record.BuilderOptions{}, "v"), AppendOptions{}); !IsNoSpace(err) {
+		t.Fatal("the first record of a partition on a full disk:", err)
+	}
+	if err := added.TruncateFullyAndStartAt(7); !IsNoSpace(err) {
+		t.Fatal("a new folder on a full disk:", err)
+	}
+	if _, err := o.mem.Stat(added.Path()); err == nil {
+		t.Fatal("the new partition has a folder")
 	}
 	o.metadataGoesOn()
 	o.refused()

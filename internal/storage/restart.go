@@ -30,6 +30,9 @@ import (
 // A log outside a Manager has no such checkpoint. It is never compacted, and a
 // crash leaves a prefix of it.
 func (l *Log) TruncateFullyAndStartAt(offset int64) error {
+	if err := l.ensureFolder(); err != nil {
+		return err
+	}
 	return l.lockAndRestart(Evicted{LogStart: offset, LocalStart: offset})
 }
 
