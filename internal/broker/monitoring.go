@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/activity"
 	"ottla/internal/facts"
+	"ottla/internal/group"
 	"ottla/internal/health"
 	"ottla/internal/httpserver"
 	"ottla/internal/metrics"
@@ -225,7 +226,7 @@ func (n *Node) groupFacts(id string) facts.Group {
 
 // sampleLags keeps the history of the groups until ctx is done.
 func (n *Node) sampleLags(ctx context.Context) {
-	// An offset takes up to 400 bytes of history, so all of them take at most 1.2 % of the memory.
+	// An offset takes up to 400 bytes of history, so all of them take at most 1.4 % of the memory.
 	const memoryPerOffset = 32 << 10
 	limit := maxGroupMetrics
 	if memory := n.static.Ottla.MemoryMax; memory > 0 {
@@ -234,21 +235,30 @@ func (n *Node) sampleLags(ctx context.Context) {
 	n.lags.Run(ctx, n.env.Now, func() ([]monitoring.Group, int) { return n.groupLags(ctx, limit) })
 }
 
-// groupLags lists groups with at most limit offsets, and counts the other groups.
+// groupLags lists consumer groups with at most limit offsets, and counts the other consumer groups.
+// It adds share groups with at most a tenth as many offsets.
 func (n *Node) groupLags(ctx context.Context, limit int) ([]monitoring.Group, int) {
 	ctx, cancel := context.WithTimeout(ctx, groupMetricsTimeout)
 	defer cancel()
 	figures, omitted := n.groups.Metrics(ctx, limit)
-	groups := make([]monitoring.Group, len(figures))
-	for i, f := range figures {
-		groups[i] = monitoring.Group{ID: f.Group, Members: f.Members, Omitted: f.Omitted}
-		for _, o := range f.Offsets {
-			lag := monitoring.GroupLag{Topic: o.Topic, Partition: o.Partition, Committed: o.Offset, End: -1, Subscribed: o.Subscribed}
-			groups[i].Partitions = append(groups[i].Partitions, lag)
-		}
+	groups := monitoredGroups(figures, false)
+	if n.controller.Image().TopicByName(share.Topic) != nil {
+		groups = append(groups, monitoredGroups(n.groups.ShareMetrics(ctx, limit/10), true)...)
 	}
 	monitoring.Logs{Host: &n.host}.Describe(groups)
 	return groups, omitted
+}
+
+func monitoredGroups(figures []group.Metrics, shares bool) []monitoring.Group {
+	groups := make([]monitoring.Group, len(figures))
+	for i, f := range figures {
+		groups[i] = monitoring.Group{ID: f.Group, Members: f.Members, Share: shares, Topics: f.Topics, Omitted: f.Omitted}
+		for _, o := range f.Offsets {
+			lag := monitoring.GroupLag{Topic: o.Topic, Partition: o.Partition, Committed: o.Offset, Done: o.Done, End: -1, Subscribed: o.Subscribed}
+			groups[i].Partitions = append(groups[i].Partitions, lag)
+		}
+	}
+	return groups
 }
 
 // maxShareMetrics is how many share partitions a scrape asks for.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -114,6 +115,52 @@ func TestAlertForAPartitionWithoutACommit(t *testing.T) {
 		}
 		if !strings.Contains(scrapeOf(r, "n1"), `ottla_group_diagnosis{code="stuck",group="billing"} 1`) {
 			r.Error("the group is not stuck")
+		}
+	}, "ottla.http.listener=:9644")
+}
+
+// The states of the two partitions may be on any of the nodes.
+func TestShareGroupInTrouble(t *testing.T) {
+	clienttest.OnNodes(t, 2, func(r *clienttest.Rig) {
+		r.Create("jobs", 2, "retention.ms=300000")
+		worker := r.NewClient(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.ShareMaxRecords(1), kgo.ShareMaxRecordsStrict())
+		for range 12 {
+			r.Write(r.Kafka, "jobs", 0, clienttest.Fillers("key", 10)...)
+			ctx, cancel := context.WithTimeout(r.Context(), 10*time.Second) // the first poll only starts the group, at the end
+			worker.PollFetches(ctx)
+			cancel()
+			clienttest.Elapse(10 * time.Second)
+		}
+		expect := func(code string) {
+			r.Helper()
+			streams := Streams{Env: []string{BootstrapEnv + "=n1:9092"}, Dial: r.Net.Host("operator").Dial}
+			if _, out, _ := run(r.T, streams, "group", "lag", "workers", "--format", "json"); !strings.Contains(out, `"history"`) || !strings.Contains(out, code) {
+				r.Errorf("want a history and %s in %s", code, out)
+			}
+			metrics := scrapeOf(r, "n1") + scrapeOf(r, "n2")
+			if strings.Count(metrics, `ottla_group_diagnosis{code="`+code+`",group="workers"} 1`) != 1 || strings.Contains(metrics, `consumergroup="workers"`) {
+				r.Errorf("want one series for %s, and none of a consumer group", code)
+			}
+		}
+		expect("falling_behind")
+		worker.Close()
+		clienttest.Elapse(4 * time.Minute)
+		expect("retention_near")
+	}, "ottla.http.listener=:9644")
+}
+
+func TestAlertForAGroupWithoutAnyCommit(t *testing.T) {
+	clienttest.OnNodes(t, 1, func(r *clienttest.Rig) {
+		for _, name := range []string{"busy", "quiet"} {
+			r.Create(name, 1)
+			r.Write(r.Kafka, name, 0, "a=1", "b=2")
+			r.NewClient(kgo.ConsumerGroup(name), kgo.ConsumeTopics(name), kgo.DisableAutoCommit())
+		}
+		clienttest.Elapse(time.Minute)
+		r.Write(r.Kafka, "busy", 0, "a=1", "b=2")
+		clienttest.Elapse(16 * time.Minute)
+		if metrics := scrapeOf(r, "n1"); strings.Count(metrics, "\nottla_group_diagnosis") != 1 || !strings.Contains(metrics, `{code="no_commits",group="busy"} 1`) {
+			r.Error("want a diagnosis for the group of the busy topic, and no other")
 		}
 	}, "ottla.http.listener=:9644")
 }

@@ -93,6 +93,9 @@ func groupOf(report *facts.Report, g Group, rows []PartitionLag) diagnosis.Group
 	unknown := new(int64(facts.Unknown))
 	for _, p := range rows {
 		offsets := facts.GroupOffsets{Topic: p.Topic, Partition: p.Partition, Committed: *cmp.Or(p.Committed, unknown), Start: p.start, End: *cmp.Or(p.End, unknown)}
+		if p.Lag != nil { // only the lag of a share group can be less than the difference
+			offsets.Done = max(0, offsets.End-offsets.Committed-*p.Lag)
+		}
 		known.Partitions = append(known.Partitions, diagnosis.Partition{GroupOffsets: offsets, Owner: members[p.Member]})
 	}
 	return known

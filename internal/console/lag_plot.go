@@ -22,7 +22,7 @@ func lagPlot(history facts.LagSeries, now cell) plot {
 	return drawn
 }
 
-// groupPlots draws the coordinator's history. For Apache Kafka and for share groups there is only
+// groupPlots draws the coordinator's history. For Apache Kafka there is only
 // what this console has seen while it was open.
 func (v *visit) groupPlots(g client.GroupLag) []plot {
 	if g.History == nil {

@@ -23,6 +23,8 @@ type application struct {
 	joins   int
 	port    uint16 // of each join; 0 is a new connection each time
 	observe func(Result)
+	// asCoordinator hides the age of the records in a partition without a commit.
+	asCoordinator bool
 }
 
 func newApplication() *application {
@@ -97,7 +99,7 @@ func (a *application) run(d time.Duration, step func()) {
 		a.Now = a.Now.Add(facts.LagInterval)
 		step()
 		var sample []facts.GroupOffsets
-		for _, p := range filter(a.Partitions, func(p Partition) bool { return p.Committed != facts.Unknown }) {
+		for _, p := range filter(a.Partitions, func(p Partition) bool { return p.Committed != facts.Unknown || len(a.Members) > 0 }) {
 			sample = append(sample, p.GroupOffsets)
 		}
 		a.Lag.Add(a.Now, facts.LagInterval, len(a.Members) > 0, sample)
@@ -111,6 +113,9 @@ func (a *application) diagnose() Result {
 		p.Owner, p.Unread = nil, time.Time{}
 		if len(a.Members) > 0 {
 			p.Owner = &a.Members[i%len(a.Members)]
+		}
+		if a.asCoordinator && p.Committed == facts.Unknown {
+			continue
 		}
 		unread := a.logs[i][p.Next():]
 		first := slices.IndexFunc(unread, func(t time.Time) bool { return !t.IsZero() })

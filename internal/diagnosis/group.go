@@ -75,8 +75,8 @@ func OfGroup(g Group) (r Result) {
 		g.stuck(&r, lag)
 		g.stuckWithoutMember(&r)
 		g.noCommits(&r)
-		g.pace(&r, lag)
 	}
+	g.pace(&r, lag)
 	g.retentionNear(&r)
 	g.offsetsExpiring(&r)
 	return r

@@ -282,3 +282,81 @@ func TestTroubledGroups(t *testing.T) {
 		})
 	}
 }
+
+// Each case begins with a new group, on a topic that has old records.
+func TestCoordinatorOfAGroupWithoutCommits(t *testing.T) {
+	writes := func(a *application) { a.run(14*time.Minute, func() { a.write(1) }) }
+	for _, c := range []struct {
+		name, codes string
+		live        func(*application)
+	}{
+		{"before the first checkpoint", "(no_commits)", writes},
+		{"a quiet topic", "(no_commits)", func(a *application) { a.run(day, a.idle) }},
+		{"the first records after a long silence", "(no_commits)", func(a *application) {
+			a.run(day, a.idle)
+			writes(a)
+		}},
+		{"the marker of a transaction that began before the group", "(no_commits)", func(a *application) {
+			a.writeMarker()
+			a.run(day, a.idle)
+		}},
+		{"records that nobody commits", "no_commits", func(a *application) {
+			writes(a)
+			a.run(time.Minute, a.idle)
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			a := newApplication()
+			a.asCoordinator = true
+			a.forgetOffsets()
+			a.writeAt(100, a.Now.Add(-7*day))
+			a.join("one")
+			a.run(time.Minute, a.idle)
+			c.live(a)
+			expect(t, a.diagnose(), c.codes, "")
+			if lag := a.Lag.Lag[len(a.Lag.Lag)-1].Lag; lag != facts.Unknown {
+				t.Errorf("the history has the lag %d", lag)
+			}
+		})
+	}
+}
+
+// Each case begins with three members, which have kept up for five minutes. Retention is an hour.
+func TestShareGroups(t *testing.T) {
+	// The first record waits for its retry, so the start offset stands.
+	finishes := func(a *application, records int64) {
+		a.run(3*time.Minute, func() {
+			a.write(100)
+			a.Partitions[0].Done += records
+			a.Partitions[1].Done += records
+		})
+	}
+	for _, c := range []struct {
+		name, codes, text string
+		live              func(*application)
+	}{
+		{"keeping up", "", "", func(a *application) { a.run(2*time.Hour, a.keepUp) }},
+		{"keeping up beside a retry", "", "", func(a *application) { finishes(a, 100) }},
+		{"a long backoff", "", "", func(a *application) { a.run(40*time.Minute, a.idle) }},
+		{"slow members", "falling_behind", "reads 600 records a minute, and producers write 1200 records a minute. Make the consumers faster, or start more", func(a *application) {
+			a.Topics[0].Partitions = []facts.Partition{{RecordRate: 9, End: 600}, {Partition: 1, RecordRate: 1}}
+			finishes(a, 50)
+		}},
+		{"catching up", "(catching_up)", "caught up in 7 minutes", func(a *application) {
+			a.write(6000)
+			finishes(a, 200)
+		}},
+		{"members that finish nothing", "retention_near", "in 10 minutes", func(a *application) { a.run(50*time.Minute, a.idle) }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			a := newApplication()
+			a.Share, a.Partitions[0].Retention.Ms = true, time.Hour.Milliseconds()
+			for _, name := range []string{"one", "two", "three"} {
+				a.join(name)
+			}
+			a.run(5*time.Minute, a.keepUp)
+			c.live(a)
+			expect(t, a.diagnose(), c.codes, c.text)
+		})
+	}
+}

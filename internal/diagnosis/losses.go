@@ -20,7 +20,8 @@ func (g *Group) retentionNear(r *Result) {
 		byTime, bySize := g.retentionUsed(p)
 		h := g.progress(p)
 		stopped := len(g.Members) == 0 && g.Now.Sub(time.Unix(h.MovedAt, 0)) > min(max(settled, 2*h.MovePause), time.Hour)
-		return max(byTime, bySize) >= nearLimit && (stopped || troubled)
+		stalled := g.Share && p.Owner != nil && h.Waited >= patience(h, work{}) // for other groups, Stuck says so
+		return max(byTime, bySize) >= nearLimit && (stopped || stalled || troubled)
 	})
 	if len(near) == 0 {
 		return
@@ -51,7 +52,7 @@ func (g *Group) retentionUsed(p Partition) (byTime, bySize float64) {
 		byTime = float64(g.Now.Sub(p.Unread).Milliseconds()) / float64(max(1, p.Retention.Ms))
 	}
 	if p.Retention.Bytes >= 0 {
-		bySize = float64(p.Bytes) * float64(p.Lag()) / float64(p.End-p.Start) / float64(max(1, p.Retention.Bytes))
+		bySize = float64(p.Bytes) * float64(p.End-p.Next()) / float64(p.End-p.Start) / float64(max(1, p.Retention.Bytes))
 	}
 	return byTime, bySize
 }

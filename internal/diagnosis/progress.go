@@ -36,7 +36,7 @@ func (g *Group) openTransactions(r *Result) {
 // progress returns the history of a partition. If the offset has moved since the last sample, nothing has waited.
 func (g *Group) progress(p Partition) facts.Progress {
 	h, known := g.Lag.Find(p.GroupOffsets)
-	if known && h.Committed != p.Committed {
+	if known && h.Reached() != p.Reached() {
 		h.Waited, h.MovedAt = 0, g.Now.Unix()
 	}
 	if !p.Unread.IsZero() && p.Unread.Before(g.Now) { // until then, the lag may have been only a marker
@@ -188,15 +188,25 @@ func (g *Group) pace(r *Result, t trend) {
 	switch hot, share := topic.hottest(); {
 	case g.quotaRemedy(worst) != "":
 		d.Remedy = g.quotaRemedy(worst)
-	case share > 0 && hot == worst.Partition:
+	case share > 0 && hot == worst.Partition && !g.Share:
 		r.add(topic.hotPartition(hot, share))
 	case r.Has(SlowPoll, Rebalancing):
-	case len(g.Members) < len(g.Partitions):
+	case len(g.Members) < len(g.Partitions) || g.Share:
 		d.Remedy = "Make the consumers faster, or start more of them."
 	default:
 		d.Remedy = "Make the consumers faster, or add partitions and consumers."
 	}
 	r.add(d)
+}
+
+// isCommitOverdue looks at a partition without a commit. The coordinator knows neither the age of its records nor where the
+// members have started. So it counts only the records that came while it watched, and a single offset may be a marker.
+func (g *Group) isCommitOverdue(p Partition) bool {
+	if !p.Unread.IsZero() {
+		return min(g.Lag.Active, g.Now.Sub(p.Unread)) >= rareCommits
+	}
+	h := g.progress(p)
+	return h.Written > 1 && h.Waited >= rareCommits
 }
 
 // noCommits explains a group that has no lag because it has no offsets.
@@ -205,13 +215,13 @@ func (g *Group) noCommits(r *Result) {
 		return
 	}
 	var records, skipped int64
-	var old bool
+	var overdue bool
 	for _, p := range g.Partitions {
 		if _, blocked := g.blocker(p); blocked || p.Owner == nil || p.End <= p.Start {
 			continue
 		}
 		records += p.End - p.Start
-		old = old || g.Now.Sub(p.Unread) >= rareCommits
+		overdue = overdue || g.isCommitOverdue(p)
 		if _, at, known := g.reader(p); known && at.First == p.End && at.Offset == p.End && at.Repeats == 0 {
 			skipped += p.End - p.Start
 		}
@@ -225,10 +235,10 @@ func (g *Group) noCommits(r *Result) {
 			Remedy:  "To read them, set auto.offset.reset=earliest, or stop the members and reset the offsets.",
 		})
 	case !r.Has(Stuck, SlowPoll, Rebalancing, Refused, OffsetsExpired):
-		r.addOrNote(old && g.Lag.Active >= rareCommits, Diagnosis{
+		r.addOrNote(overdue, Diagnosis{
 			Code:    NoCommits,
 			Message: fmt.Sprintf("The group has not committed an offset, so its lag is unknown and may be up to %s.", count(records, "record")),
-			Remedy:  "Without a commit, a restart begins at auto.offset.reset. Check enable.auto.commit, unless the application stores its offsets itself.",
+			Remedy:  "The consumer may be stuck, and a restart would begin at auto.offset.reset. Read its log and check enable.auto.commit, unless the application stores its offsets itself.",
 		})
 	}
 }

@@ -33,6 +33,8 @@ type GroupOffsets struct {
 	Committed int64  `json:"committed"`
 	Start     int64  `json:"start"`
 	End       int64  `json:"end"`
+	// Done counts the offsets after Committed that a share group has finished. Committed is then its start offset.
+	Done int64 `json:"done,omitempty"`
 }
 
 // Compare orders by topic and partition.
@@ -43,12 +45,15 @@ func (o GroupOffsets) Compare(other GroupOffsets) int {
 // Next is the offset at which the group resumes.
 func (o GroupOffsets) Next() int64 { return max(o.Committed, o.Start) }
 
+// Reached grows by one for each offset that the group finishes.
+func (o GroupOffsets) Reached() int64 { return o.Committed + o.Done }
+
 // Lag does not count deleted records. It is 0 if an offset is unknown.
 func (o GroupOffsets) Lag() int64 {
 	if o.Committed == Unknown {
 		return 0
 	}
-	return max(0, o.End-o.Next())
+	return max(0, o.End-max(o.Reached(), o.Start))
 }
 
 // Progress says how a group's committed offset has moved in one partition.
@@ -57,6 +62,8 @@ type Progress struct {
 	// Waited is how long the offset has stood before unread records. Only the time in which the
 	// group had members counts, so a batch job does not begin its run with a day of waiting.
 	Waited time.Duration `json:"waited_ns"`
+	// Written counts the offsets that the log has gained while the group had members, but no commit in this partition.
+	Written int64 `json:"written,omitempty"`
 	// UsualWait is about the longest recent wait that a commit has ended.
 	UsualWait time.Duration `json:"usual_wait_ns"`
 	// Moves counts the samples in which the offset had moved. MovedAt is the last one, in seconds since 1970.
@@ -85,11 +92,12 @@ func (h *LagHistory) Add(now time.Time, elapsed time.Duration, hasMembers bool, 
 		partitions[i] = Progress{GroupOffsets: o}
 		if before, ok := h.Find(o); ok && (before.Committed == Unknown) == (o.Committed == Unknown) {
 			partitions[i] = before.followedBy(o, now, elapsed)
-			point.Read += max(0, o.Committed-before.Committed)
+			point.Read += max(0, o.Reached()-before.Reached())
 		}
 		point.Lag += o.Lag()
 	}
-	if len(sample) == 0 || slices.ContainsFunc(sample, func(o GroupOffsets) bool { return o.End == Unknown }) {
+	committed := slices.ContainsFunc(sample, func(o GroupOffsets) bool { return o.Committed != Unknown })
+	if !committed || slices.ContainsFunc(sample, func(o GroupOffsets) bool { return o.End == Unknown }) {
 		point.Lag = Unknown
 	}
 	h.Partitions = partitions
@@ -107,11 +115,13 @@ func (h *LagHistory) Find(o GroupOffsets) (Progress, bool) {
 
 func (p Progress) followedBy(o GroupOffsets, now time.Time, elapsed time.Duration) Progress {
 	// Without a commit, only new records count, because the consumer may have started behind the others.
-	grown := p.Waited > 0 || p.End != Unknown && o.End > p.End
-	if p.Lag() > 0 || p.Committed == Unknown && grown {
+	if p.Committed == Unknown && p.End != Unknown {
+		p.Written += max(0, o.End-p.End)
+	}
+	if p.Lag() > 0 || p.Written > 0 {
 		p.Waited += elapsed
 	}
-	if o.Committed != p.Committed {
+	if o.Reached() != p.Reached() {
 		p.UsualWait = max(p.Waited, p.UsualWait-p.UsualWait/20)
 		p.Waited = 0
 		if p.Moves > 0 {
@@ -122,7 +132,7 @@ func (p Progress) followedBy(o GroupOffsets, now time.Time, elapsed time.Duratio
 		if !p.KeptUp {
 			p.KeptUpSince = now.Unix()
 		}
-		p.KeptUp = p.End != Unknown && o.Committed >= p.End-1 // the last offset may be a transaction's marker
+		p.KeptUp = p.End != Unknown && o.Reached() >= p.End-1 // the last offset may be a transaction's marker
 	}
 	p.GroupOffsets = o
 	return p

@@ -647,7 +647,7 @@ func TestMetricsListGroupsWithMembersFirst(t *testing.T) {
 		}
 		few, omitted := s.Metrics(s.Context(), 3)
 		got := fmt.Sprint(few)
-		if !strings.Contains(got, "{live-a 1 [{t 0 7 true}] 0}") || !strings.Contains(got, "{live-b 1 [{t 0 7 true}] 0}") || len(few) != 3 || omitted != 9 {
+		if !strings.Contains(got, "{live-a 1 [{t 0 7 true 0}] 0 [t]}") || !strings.Contains(got, "{live-b 1 [{t 0 7 true 0}] 0 [t]}") || len(few) != 3 || omitted != 9 {
 			t.Errorf("%s and %d more", got, omitted)
 		}
 	})
@@ -673,7 +673,7 @@ func TestMetrics(t *testing.T) {
 				t.Errorf("%s is listed twice", f.Group)
 			}
 			seen[f.Group] = true
-			if want := "[{t 0 5 false} {t 1 6 false} {u 0 7 false}]"; f.Group == "many" && fmt.Sprint(f.Offsets) != want {
+			if want := "[{t 0 5 false 0} {t 1 6 false 0} {u 0 7 false 0}]"; f.Group == "many" && fmt.Sprint(f.Offsets) != want {
 				t.Errorf("offsets %v, want %s", f.Offsets, want)
 			}
 		}
@@ -690,8 +690,8 @@ func TestMetrics(t *testing.T) {
 		if few, omitted := s.Metrics(s.Context(), 5); len(few) != 5 || omitted != groups-4 {
 			t.Errorf("%d groups with an offset each, want 5; %d more", len(few), omitted)
 		}
-		s.onlyMany(2, "[{t 0 5 false} {t 1 6 false}]", 1)
-		s.onlyMany(1, "[{u 0 7 false}]", 2)
+		s.onlyMany(2, "[{t 0 5 false 0} {t 1 6 false 0}]", 1)
+		s.onlyMany(1, "[{u 0 7 false 0}]", 2)
 		for i := range 3 { // groups without offsets, before the others
 			join := joining("m", "t")
 			join.Group = fmt.Sprint("A", i)

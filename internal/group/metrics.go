@@ -17,6 +17,8 @@ type Metrics struct {
 	// that were left out.
 	Offsets []CommittedOffset
 	Omitted int
+	// Topics are those that the members are known to subscribe to, sorted.
+	Topics []string
 }
 
 // CommittedOffset is an offset that a group committed.
@@ -26,6 +28,8 @@ type CommittedOffset struct {
 	Offset    int64
 	// Subscribed is true if a member may be reading the topic.
 	Subscribed bool
+	// Done counts the offsets after Offset that a share group has finished.
+	Done int64
 }
 
 // metricsPiece limits the offsets and groups listed in one shard step, so that
@@ -66,7 +70,7 @@ func (c *Coordinator) Metrics(ctx context.Context, limit int) (all []Metrics, om
 }
 
 // groupIDs returns the sorted ids of a shard's groups with and without members, none if it does not
-// answer. It sorts outside the shard to avoid delaying requests. Package share reports share groups.
+// answer. It sorts outside the shard to avoid delaying requests. ShareMetrics lists the share groups.
 func (c *Coordinator) groupIDs(ctx context.Context, shard int32) (active, empty []string) {
 	_, err := c.runtime.Do(ctx, shard, func(m *Machine, _ coordinator.Moment, to coordinator.Ticket) coordinator.Output {
 		for id, g := range m.groups {
@@ -97,16 +101,22 @@ func (c *Coordinator) metricsPiece(ctx context.Context, shard int32, ids []strin
 	if err != nil {
 		return nil, 0, err
 	}
-	for _, f := range piece {
-		slices.SortFunc(f.Offsets, func(x, y CommittedOffset) int {
-			return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
-		})
+	for i := range piece {
+		piece[i].sort()
 	}
 	return piece, done, nil
 }
 
+func (f *Metrics) sort() {
+	slices.SortFunc(f.Offsets, func(x, y CommittedOffset) int {
+		return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
+	})
+	slices.Sort(f.Topics)
+	f.Topics = slices.Compact(f.Topics)
+}
+
 // metrics lists groups up to the limits metricsPiece and limit. It skips deleted
-// groups. It also skips share groups, which package share reports.
+// groups and share groups.
 func (m *Machine) metrics(ids []string, limit int) (piece []Metrics, done int) {
 	size := 0
 	for _, id := range ids {
@@ -118,15 +128,40 @@ func (m *Machine) metrics(ids []string, limit int) (piece []Metrics, done int) {
 		if g == nil || g.kind() == Share {
 			continue
 		}
-		f := Metrics{Group: id, Members: g.size()}
+		f := Metrics{Group: id, Members: g.size(), Topics: topicsOfMembers(g)}
 		if o := m.offsets[id]; o != nil {
 			f.list(g, o.committed, limit)
 		}
 		piece = append(piece, f)
 		limit -= max(1, len(f.Offsets))
-		size += 1 + len(f.Offsets)
+		size += 1 + len(f.Offsets) + len(f.Topics)
 	}
 	return piece, done
+}
+
+// topicsOfMembers may name a topic more than once.
+func topicsOfMembers(g group) (topics []string) {
+	if g.empty() {
+		return nil
+	}
+	switch g := g.(type) {
+	case *classicGroup:
+		if g.protoType == consumerProtocolType {
+			topics = slices.Collect(maps.Keys(g.topics))
+		}
+	case *consumerGroup:
+		topics = slices.Collect(maps.Keys(g.names))
+		for _, r := range g.regexes {
+			topics = append(topics, r.Topics...)
+		}
+	case *streamsGroup:
+		topics = slices.Collect(maps.Keys(g.topology.reader))
+	case *shareGroup:
+		for _, m := range g.members {
+			topics = append(topics, m.sub.SubscribedTopicNames...)
+		}
+	}
+	return topics
 }
 
 // list adds a group's offsets. Each topic is added completely or not at all.
@@ -138,7 +173,7 @@ func (f *Metrics) list(g group, topics map[string]partitions, limit int) {
 		}
 		subscribed := g.subscribed(topic)
 		for partition, at := range topics[topic] {
-			f.Offsets = append(f.Offsets, CommittedOffset{topic, partition, at.offset, subscribed})
+			f.Offsets = append(f.Offsets, CommittedOffset{Topic: topic, Partition: partition, Offset: at.offset, Subscribed: subscribed})
 		}
 	}
 }

@@ -93,10 +93,14 @@ type Node struct {
 	SuppressedLines func() int64
 }
 
-// Group is a consumer group and its progress.
+// Group is a group and its progress.
 type Group struct {
 	ID      string
 	Members int
+	// Share is true for a share group, which gets only a history and diagnoses. Node.Shares has its other metrics.
+	Share bool
+	// Topics are those that the members subscribe to.
+	Topics []string
 	// Partitions is grouped by topic. Omitted counts the partitions not listed, which
 	// belong to other topics.
 	Partitions []GroupLag
@@ -113,6 +117,8 @@ type GroupLag struct {
 	// Committed is the committed offset. Start is the partition's first offset. End is the
 	// end offset visible to consumers, or -1 if it is unknown.
 	Committed, Start, End int64
+	// Done counts the offsets after Committed that a share group has finished.
+	Done int64
 	// Epoch is the leader epoch of the partition.
 	Epoch int32
 	// Subscribed means that a member of the group subscribes to the topic.

@@ -28,10 +28,10 @@ func (s *scrape) groups(list []Group, now time.Time) {
 }
 
 // groupSums emits members and progress per topic of the groups with members, or of those without.
-// It returns the groups that fit in the budget.
+// It returns the consumer groups that fit in the budget.
 func (s *scrape) groupSums(list []Group, active bool, told map[string]bool, now time.Time) (kept []Group) {
 	for _, g := range list {
-		if g.Members > 0 == active && s.group(&g, told, now) {
+		if g.Members > 0 == active && s.group(&g, told, now) && !g.Share {
 			kept = append(kept, g)
 		}
 	}
@@ -72,9 +72,12 @@ func (s *scrape) group(g *Group, told map[string]bool, now time.Time) (kept bool
 			return
 		}
 		told[g.ID], kept = true, true
+		s.groupDiagnoses(id, g, now)
+		if g.Share {
+			return
+		}
 		s.gauge("kafka_consumergroup_members", "Members of the group.", float64(g.Members), "consumergroup", g.ID)
 		s.groupMax(*g, now)
-		s.groupDiagnoses(id, g, now)
 		if slices.ContainsFunc(g.Partitions, func(l GroupLag) bool { return l.BeyondEnd }) {
 			s.gauge("ottla_group_beyond_end", "1 while the group has an offset beyond the end of a partition, and would skip new records.", 1, "group", g.ID)
 		}
@@ -121,7 +124,7 @@ func (s *scrape) groupMax(g Group, now time.Time) {
 }
 
 // lag is how many offsets the group is behind.
-func (l *GroupLag) lag() int64 { return max(0, l.End-l.Committed) }
+func (l *GroupLag) lag() int64 { return max(0, l.End-l.Committed-l.Done) }
 
 // groupTopic emits a group's progress in a topic. It has no lag if the end of a partition is unknown.
 func (s *scrape) groupTopic(group, topic string, partitions []GroupLag) {

@@ -10,7 +10,9 @@ import (
 
 // alertCodes are the diagnoses for which a group's coordinator has the facts. The others need the
 // members' assignments, or what the leaders of the partitions know.
-var alertCodes = []diagnosis.Code{diagnosis.Stuck, diagnosis.SlowPoll, diagnosis.Rebalancing, diagnosis.FallingBehind, diagnosis.RetentionNear}
+var alertCodes = []diagnosis.Code{
+	diagnosis.Stuck, diagnosis.NoCommits, diagnosis.SlowPoll, diagnosis.Rebalancing, diagnosis.FallingBehind, diagnosis.RetentionNear,
+}
 
 // groupDiagnoses emits a series for each diagnosis of a group. g.ID is already a label, and id is the group's own id.
 func (s *scrape) groupDiagnoses(id string, g *Group, now time.Time) {
@@ -27,7 +29,7 @@ func (s *scrape) groupDiagnoses(id string, g *Group, now time.Time) {
 
 // withFacts treats all subscribed partitions as if one member had them.
 func (g *Group) withFacts(seen facts.Group, now time.Time) diagnosis.Group {
-	known := diagnosis.Group{Group: seen, Now: now, Members: make([]diagnosis.Member, g.Members)}
+	known := diagnosis.Group{Group: seen, Now: now, Share: g.Share, Members: make([]diagnosis.Member, g.Members)}
 	if len(g.uncommitted) == 0 && !slices.ContainsFunc(g.Partitions, func(l GroupLag) bool { return l.lag() > 0 }) {
 		return known
 	}

@@ -50,14 +50,16 @@ func (h *LagHistories) add(now time.Time, elapsed time.Duration, groups []Group,
 	var total int64
 	for _, g := range groups {
 		if g.Omitted > 0 {
-			omitted++
+			if !g.Share {
+				omitted++
+			}
 			continue
 		}
 		history := h.touch(g.ID)
 		if history.Add(now, elapsed, g.Members > 0, g.offsets()) {
 			changes++
 		}
-		if len(g.Partitions) > 0 {
+		if len(g.Partitions) > 0 && !g.Share {
 			total = facts.AddLags(total, history.Lag[len(history.Lag)-1].Lag)
 		}
 		offsets += max(1, len(g.Partitions))
@@ -92,7 +94,7 @@ func (g *Group) offsets() []facts.GroupOffsets {
 }
 
 func (l *GroupLag) offsets() facts.GroupOffsets {
-	return facts.GroupOffsets{Topic: l.Topic, Partition: l.Partition, Committed: l.Committed, Start: l.Start, End: l.End}
+	return facts.GroupOffsets{Topic: l.Topic, Partition: l.Partition, Committed: l.Committed, Start: l.Start, End: l.End, Done: l.Done}
 }
 
 // Of returns a copy of a group's history, or nil. If a topic is not visible, the copy lacks the
@@ -120,7 +122,7 @@ func (h *LagHistories) clone(group string) *facts.LagHistory {
 	return &facts.LagHistory{Lag: slices.Clone(g.Lag), Active: g.Active, Partitions: slices.Clone(g.Partitions)}
 }
 
-// Total returns the lag of all groups together.
+// Total returns the lag of all groups together. It leaves out the share groups, because a node may watch only some of them.
 func (h *LagHistories) Total() facts.LagSeries {
 	h.mu.Lock()
 	defer h.mu.Unlock()

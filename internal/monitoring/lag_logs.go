@@ -70,12 +70,10 @@ func (all leaderLags) add(leader int32, l *GroupLag) {
 
 // Describe completes the lags of groups. The end of a log is its high watermark.
 func (h Logs) Describe(groups []Group) {
-	img, leaders, room := h.Image(), leaderLags{}, maxUncommitted
+	img, leaders := h.Image(), leaderLags{}
+	addUncommitted(img, groups)
 	for i := range groups {
-		g := &groups[i]
-		g.addUncommitted(img, room)
-		room -= len(g.uncommitted)
-		for l := range g.watched() {
+		for l := range groups[i].watched() {
 			if p := h.replicaInSync(l.Topic, l.Partition); p != nil {
 				l.TopicID, l.Epoch = p.TopicPartition().TopicID, p.LeaderEpoch()
 				log := p.Log()

@@ -2,26 +2,35 @@ package monitoring
 
 import (
 	"iter"
-	"maps"
 	"slices"
 
 	"ottla/internal/facts"
 	"ottla/internal/metadata"
 )
 
-// maxUncommitted limits the partitions without a commit that a node watches, for all groups together.
+// maxUncommitted limits the partitions without a commit that a node watches, for all groups together. The groups that have
+// no commit at all get as many again, because applications that never commit could otherwise use them all up.
 const maxUncommitted = 2000
 
-// addUncommitted lists at most limit partitions that lack a commit, in topics that the members read and have
-// committed in. A consumer that fails on the first record of a partition would otherwise have no lag.
+// addUncommitted adds the partitions that lack a commit, in the topics that the members of consumer groups read.
+// A consumer that fails on the first record of a partition would otherwise have no lag.
+func addUncommitted(img *metadata.Image, groups []Group) {
+	used := map[bool]int{}
+	for i := range groups {
+		if g := &groups[i]; len(g.Topics) > 0 && !g.Share && g.Omitted == 0 {
+			hasCommits := len(g.Partitions) > 0
+			g.addUncommitted(img, maxUncommitted-used[hasCommits])
+			used[hasCommits] += len(g.uncommitted)
+		}
+	}
+}
+
 func (g *Group) addUncommitted(img *metadata.Image, limit int) {
 	committed := map[string][]int32{}
 	for _, l := range g.Partitions {
-		if l.Subscribed && g.Members > 0 {
-			committed[l.Topic] = append(committed[l.Topic], l.Partition)
-		}
+		committed[l.Topic] = append(committed[l.Topic], l.Partition)
 	}
-	for _, name := range slices.Sorted(maps.Keys(committed)) {
+	for _, name := range g.Topics {
 		topic := img.TopicByName(name)
 		if topic == nil {
 			continue

@@ -167,6 +167,21 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 4m}
       - {expr: *firing, eval_time: 5m, exp_samples: [{labels: '{alertname="OttlaConsumerGroupNearRetention"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_group_diagnosis{job="ottla", group="billing", code="no_commits"}', values: 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 14m}
+      - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="OttlaConsumerGroupNeverCommits"}', value: 1}]}
+  # A new code or a new coordinator does not restart the wait. A group that only falls behind has no alert.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_group_diagnosis{job="ottla", instance="a", group="billing", code="slow_poll"}', values: 1+0x7 stale}
+      - {series: 'ottla_group_diagnosis{job="ottla", instance="b", group="billing", code="rebalancing"}', values: _x8 1+0x12}
+      - {series: 'ottla_group_diagnosis{job="ottla", instance="a", group="reports", code="falling_behind"}', values: 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 14m}
+      - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="OttlaConsumerGroupRebalancing"}', value: 1}]}
   # Nodes that wait for a quorum at their start have no metrics of it. Other jobs do not count.
   - interval: 1m
     input_series:

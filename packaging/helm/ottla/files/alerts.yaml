@@ -114,6 +114,13 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} has members, but does not move on in a partition."
           description: Run 'ottla group lag' for the group. It names the partition, the member and the record.
+      - alert: OttlaConsumerGroupNeverCommits
+        expr: max by (job, group) (ottla_group_diagnosis{job=~"ottla.*",code="no_commits"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} has members and new records, but has not committed an offset."
+          description: It may be stuck, and lose records to retention. Run 'ottla group lag' for the group. Silence this alert if the application stores its offsets itself.
       - alert: OttlaConsumerGroupRebalancing
         expr: max by (job, group) (ottla_group_diagnosis{job=~"ottla.*",code=~"rebalancing|slow_poll"}) > 0
         for: 15m
