@@ -204,6 +204,23 @@ func TestTroubledGroups(t *testing.T) {
 			a.run(5*time.Minute, func() { a.write(1) })
 			stop(a)
 		}},
+		{"a hung member that has stopped its heartbeats", "stuck", "when one left the group", func(a *application) {
+			a.run(6*time.Minute, func() { a.write(1) })
+			a.depart(0, facts.MemberTimedOut, "")
+		}},
+		{"a member that was killed", "", "", func(a *application) {
+			a.run(50*time.Second, func() { a.write(1) })
+			a.depart(0, facts.MemberTimedOut, "")
+		}},
+		{"a crash at each start, before the first commit", "(no_commits)", "joined and left 5 times", func(a *application) {
+			a.forgetOffsets()
+			a.depart(0, facts.MemberLeft, "")
+			for i := range 4 {
+				a.run(20*time.Second, a.idle)
+				a.join(fmt.Sprint("pod-", i))
+				a.depart(0, facts.MemberLeft, "")
+			}
+		}},
 		{"one reader has stopped, without members", "stuck", "Partition 1 of orders does not move", func(a *application) {
 			a.depart(0, facts.MemberLeft, "")
 			a.run(3*time.Minute, func() { a.write(1); a.readIn(0, 100) })

@@ -214,6 +214,7 @@ func (g *Group) noCommits(r *Result) {
 	if slices.ContainsFunc(g.Partitions, func(p Partition) bool { return p.Committed != facts.Unknown }) {
 		return
 	}
+	g.restartsWithoutCommit(r)
 	var records, skipped int64
 	var overdue bool
 	for _, p := range g.Partitions {

@@ -31,7 +31,7 @@ func (g *Group) stuckWithoutMember(r *Result) {
 		case hung:
 			d.Message = fmt.Sprintf("Partition %s had not moved for %s when %s left the group, %s ago.", p, span(g.progress(p).Waited), who(last.Client), span(g.Now.Sub(last.Time)))
 			d.Remedy = "The consumer probably hangs, and has left because of max.poll.interval.ms. Read its log, and restart it."
-		case len(futile) >= 4 && g.Now.Sub(futile[len(futile)-1].end.Time) < 2*recent && !r.Has(SlowPoll):
+		case g.keepsRestarting(futile) && !r.Has(SlowPoll):
 			d.Message = fmt.Sprintf("Partition %s has not moved, although members have joined and left %d times in %s.", p, len(futile), span(g.Now.Sub(futile[0].join.Time)))
 			d.Remedy = "The consumer probably crashes at each start, perhaps on the next record. Read its log."
 		case g.isLeftBehind(p, leading[p.Topic]):
@@ -44,7 +44,24 @@ func (g *Group) stuckWithoutMember(r *Result) {
 	}
 }
 
+func (g *Group) keepsRestarting(stays []stay) bool {
+	return len(stays) >= 4 && g.Now.Sub(stays[len(stays)-1].end.Time) < 2*recent
+}
+
+// restartsWithoutCommit gives only a note. Such a group has no partitions, so it may as well be a job whose topic is empty.
+func (g *Group) restartsWithoutCommit(r *Result) {
+	stays := successiveStays(g.Events, func(facts.Client) bool { return true })
+	if g.keepsRestarting(stays) && g.LastCommit.IsZero() && !r.Has(SlowPoll, Rebalancing, Refused, OffsetsExpired) {
+		r.note(Diagnosis{
+			Code:    NoCommits,
+			Message: fmt.Sprintf("The group has not committed an offset, although members have joined and left %d times in %s.", len(stays), span(g.Now.Sub(stays[0].join.Time))),
+			Remedy:  "If there are records to read, the consumer probably crashes at each start. Read its log.",
+		})
+	}
+}
+
 // leftHanging reports whether the last member has left after a whole poll interval without progress.
+// With group.protocol=consumer, librdkafka does not leave then, but stops its heartbeats.
 func (g *Group) leftHanging(p Partition, moved time.Time) (last facts.Event, hung bool) {
 	left := eventsAfter(g.Events, g.Now.Add(-24*time.Hour), departures...)
 	if len(g.Members) > 0 || len(left) == 0 {
@@ -52,7 +69,7 @@ func (g *Group) leftHanging(p Partition, moved time.Time) (last facts.Event, hun
 	}
 	last, h := left[len(left)-1], g.progress(p)
 	least := max(millis(last.PollIntervalMs)*4/5, 3*h.UsualWait, settled) // the last commit and its sample come after the last poll
-	return last, last.Kind == facts.MemberLeft && h.Waited >= least && last.Time.Sub(moved) >= least
+	return last, last.Kind != facts.MemberRemoved && h.Waited >= least && last.Time.Sub(moved) >= least
 }
 
 // longestKeptUp returns, for each topic of a group without members, the partition that has kept up for longest.
