@@ -132,6 +132,7 @@ var (
 // fault is a reason for closing a connection that is logged.
 type fault struct {
 	reason string
+	remedy string // empty if there is none, or if the reason has it
 	// kind groups faults for the limit of log lines. Clients cannot choose it.
 	kind  string
 	api   string // name and version; empty if no request caused it
@@ -159,6 +160,11 @@ func panicked(key, version int16, value any) *fault {
 // violation returns a fault for a violation of the protocol.
 func violation(format string, args ...any) error {
 	return &fault{reason: fmt.Sprintf(format, args...), kind: format}
+}
+
+// exceeded returns a fault for a client that has met a limit.
+func exceeded(remedy, format string, args ...any) error {
+	return &fault{reason: fmt.Sprintf(format, args...), remedy: remedy, kind: format}
 }
 
 func newConn(l *listener, nc net.Conn, peer netip.AddrPort) *conn {
@@ -495,6 +501,9 @@ func (c *conn) report(reason error) {
 	attrs := []any{
 		"listener", c.listener.config.Name, "peer", c.peer.String(), "reason", why,
 		"connection", c.session.ConnectionID, "client", c.header.ClientID, "software", c.session.ClientSoftwareName,
+	}
+	if f != nil && f.remedy != "" {
+		attrs = append(attrs, "remedy", f.remedy)
 	}
 	if f != nil && f.api != "" {
 		attrs = append(attrs, "api", f.api)

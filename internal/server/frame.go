@@ -79,7 +79,8 @@ func (c *conn) readFrame() error {
 	case size < minFrame:
 		return violation("a request of %d bytes, too short for a header", size)
 	case size > limit:
-		return violation("a request of %d bytes%s, socket.request.max.bytes is %d", size, guess(c.unread()), limit)
+		return exceeded("check the client's security.protocol and port, or send smaller requests",
+			"a request of %d bytes%s, socket.request.max.bytes is %d", size, guess(c.unread()), limit)
 	}
 	if err := c.fill(minFrame); err != nil {
 		return c.ended(err, true)

@@ -176,7 +176,7 @@ func TestRequestThatStopsArriving(t *testing.T) {
 				t.Fatalf("cut off after %v", took)
 			}
 			synctest.Wait()
-			x.expectOne("stopped arriving")
+			x.expectOne("stopped arriving", "remedy")
 		}
 	})
 }

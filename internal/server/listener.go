@@ -113,7 +113,7 @@ func (l *listener) admit(accepted net.Conn) {
 	p, allowed := l.limits.take(l, peer.Addr(), accepted)
 	if p == nil {
 		l.server.log.Warn("connection refused", "listener", l.config.Name, "peer", peer.String(),
-			"reason", "too many connections of this address", "max", allowed)
+			"reason", "too many connections of this address", "max", allowed, "remedy", "share clients, or raise max.connections.per.ip")
 		_ = accepted.Close() // the error has no receiver
 		return
 	}

@@ -82,23 +82,31 @@ func (s *Server) watch() {
 	}
 }
 
+// The remedies for the limits on time.
+const (
+	loginSooner  = "check the client's security.protocol and its network, and have it log in as soon as it has connected"
+	sendSooner   = "check the client's network and its pauses for garbage collection"
+	readSooner   = "have the client poll more often or fetch less at once"
+	orMoreMemory = ", or raise queued.max.request.bytes"
+)
+
 // overdue returns the reason for closing a connection, nil for none. pressed is
 // true if a request waits for the budget for requests, scarce if one waits for the
 // budget for responses.
 func (s *Server) overdue(c *conn, now int64, pressed, scarce bool) error {
 	t := &s.timing
 	if by := c.loginBy.Load(); by != 0 && c.loginRound(now) > by {
-		return violation("the login took too long")
+		return exceeded(loginSooner, "the login took too long")
 	}
 	since := c.writing.Load()
 	if since != 0 {
 		switch stuck := now - since; {
 		case t.idle > 0 && stuck > t.rounds(t.idle):
-			return violation("the client does not read its responses")
+			return exceeded(readSooner+", or raise connections.max.idle.ms", "the client does not read its responses")
 		case (pressed || scarce) && stuck > t.rounds(t.write):
-			return violation("the client does not read its responses while memory is short")
+			return exceeded(readSooner+orMoreMemory, "the client does not read its responses while memory is short")
 		case scarce && c.charged.Load() > 0 && stuck > t.rounds(t.write/scarceWrite):
-			return violation("the client does not read a large response while memory is short")
+			return exceeded(readSooner+orMoreMemory, "the client does not read a large response while memory is short")
 		}
 	}
 	active := c.active.Load()
@@ -112,11 +120,11 @@ func (s *Server) overdue(c *conn, now int64, pressed, scarce bool) error {
 		}
 	case arriving:
 		if now-active > t.rounds(t.frame) {
-			return violation("the request stopped arriving")
+			return exceeded(sendSooner, "the request stopped arriving")
 		}
 		allowed := t.frame + time.Duration(c.size.Load())*time.Second/slowFrame
 		if pressed && now-c.began.Load() > t.rounds(allowed) {
-			return violation("the request arrives too slowly while memory is short")
+			return exceeded(sendSooner+orMoreMemory, "the request arrives too slowly while memory is short")
 		}
 	case handling:
 		// While a handler waits, for example in a long poll, the connection is not
