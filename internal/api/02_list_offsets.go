@@ -51,7 +51,7 @@ func (h *Handler) listOffsets(ctx context.Context, r *Request, req *kmsg.ListOff
 		resp.Topics = append(resp.Topics, topic)
 	}
 	if len(evicted) > 0 && r.park(waitingRequest+waitingSearch*len(r.Body)) {
-		h.searchBucket(ctx, req, resp, evicted)
+		h.searchBucket(ctx, r, req, resp, evicted)
 	}
 	return resp, nil
 }
@@ -68,7 +68,7 @@ const (
 
 // searchBucket repeats the searches by time that met evicted records. Those that do not end in
 // time keep REQUEST_TIMED_OUT (KIP-1075).
-func (h *Handler) searchBucket(ctx context.Context, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse, searches []offsetSearch) {
+func (h *Handler) searchBucket(ctx context.Context, r *Request, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse, searches []offsetSearch) {
 	timeout := h.Config().Remote.ListOffsetsTimeout
 	if req.Version >= 10 && req.TimeoutMillis > 0 {
 		timeout = time.Duration(req.TimeoutMillis) * time.Millisecond
@@ -80,6 +80,7 @@ func (h *Handler) searchBucket(ctx context.Context, req *kmsg.ListOffsetsRequest
 	}
 	var taken atomic.Int64
 	var workers sync.WaitGroup
+	failures := make([]error, len(searches))
 	for range min(len(searches), bucketSearches) {
 		workers.Go(func() {
 			for n := taken.Add(1); n <= int64(len(searches)) && ctx.Err() == nil; n = taken.Add(1) {
@@ -87,11 +88,15 @@ func (h *Handler) searchBucket(ctx context.Context, req *kmsg.ListOffsetsRequest
 				t, out := &req.Topics[at.topic], &resp.Topics[at.topic].Partitions[at.partition]
 				if found, err := h.listOffset(t.Topic, t.Partitions[at.partition], req, req.Version, search); err == nil || ctx.Err() == nil {
 					out.Offset, out.Timestamp, out.LeaderEpoch, out.ErrorCode = found.Offset, found.Timestamp, found.LeaderEpoch, int16(code(err))
+					failures[n-1] = err
 				}
 			}
 		})
 	}
 	workers.Wait()
+	for _, err := range failures {
+		r.noteCause(err)
+	}
 }
 
 // offsetFinder is replica.Partition.ListOffset or SearchOffset.

@@ -22,14 +22,14 @@ func (h *Handler) offsetForLeaderEpoch(_ context.Context, r *Request, req *kmsg.
 			if err := r.Meter.Charge(meter.Lookup + meter.Size[kmsg.OffsetForLeaderEpochResponseTopicPartition]()); err != nil {
 				return nil, err
 			}
-			topic.Partitions = append(topic.Partitions, h.epochEnd(t.Topic, p))
+			topic.Partitions = append(topic.Partitions, h.epochEnd(r, t.Topic, p))
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
 	return resp, nil
 }
 
-func (h *Handler) epochEnd(topic string, asked kmsg.OffsetForLeaderEpochRequestTopicPartition) kmsg.OffsetForLeaderEpochResponseTopicPartition {
+func (h *Handler) epochEnd(r *Request, topic string, asked kmsg.OffsetForLeaderEpochRequestTopicPartition) kmsg.OffsetForLeaderEpochResponseTopicPartition {
 	out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 	out.Partition = asked.Partition
 	out.LeaderEpoch, out.EndOffset = -1, -1
@@ -41,6 +41,6 @@ func (h *Handler) epochEnd(topic string, asked kmsg.OffsetForLeaderEpochRequestT
 	if err == nil && out.EndOffset < 0 {
 		err = h.unlessReplaced(nil)
 	}
-	out.ErrorCode = int16(code(err))
+	out.ErrorCode = r.errorCode(err)
 	return out
 }

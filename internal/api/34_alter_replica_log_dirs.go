@@ -55,6 +55,7 @@ func (h *Handler) alterReplicaLogDirs(ctx context.Context, r *Request, req *kmsg
 		}
 	}
 	if err := h.Replicas.SaveMoves(); err != nil {
+		r.noteCause(err)
 		failMoves(resp, err)
 	}
 	return resp, nil

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -57,6 +58,9 @@ func (h *Handler) handleInner(ctx context.Context, r *Request, req *kmsg.Envelop
 	var payload Payload
 	if err == nil {
 		payload, err = reply.Encode(protocol.AppendResponseHeader(nil, key, version, inner.Header.CorrelationID))
+	}
+	if cause := cmp.Or(err, inner.unexpected); cause != nil {
+		h.forwardedFailed(inner, cause)
 	}
 	if err != nil {
 		return nil, protocol.InvalidRequest

@@ -58,7 +58,7 @@ func (h *Handler) producersOf(r *Request, topic string, id int32, clients bool) 
 		producers, err = p.Producers()
 	}
 	if err != nil {
-		out.ErrorCode = int16(code(err))
+		out.ErrorCode = r.errorCode(err)
 		if h.Controller.Image().TopicByName(topic) == nil { // Kafka sends a message only in this case
 			out.ErrorMessage = message(err)
 		}

@@ -57,6 +57,7 @@ func (h *Handler) observeShares(r *Request, results []share.Result) {
 		result := &results[i]
 		r.usage.fetched += result.Bytes()
 		r.noteCause(result.Err)
+		r.noteCause(result.AckErr)
 		if t := img.TopicByID(result.TopicID); t != nil && result.Bytes() > 0 {
 			r.Session.activity.Read(activity.Read{Topic: t.Name, Offset: activity.NoOffset, Bytes: result.Bytes(), Version: -1})
 		}

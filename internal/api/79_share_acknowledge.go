@@ -28,6 +28,7 @@ func (h *Handler) shareAcknowledge(ctx context.Context, r *Request, req *kmsg.Sh
 			resp.Topics = append(resp.Topics, kmsg.ShareAcknowledgeResponseTopic{TopicID: result.TopicID})
 		}
 		p := kmsg.ShareAcknowledgeResponseTopicPartition{Partition: result.Partition, CurrentLeader: kmsg.ShareAcknowledgeResponseTopicPartitionCurrentLeader(leaders.of(result))}
+		r.noteCause(result.AckErr)
 		p.ErrorCode, p.ErrorMessage = shareError(result.AckErr)
 		t := &resp.Topics[len(resp.Topics)-1]
 		t.Partitions = append(t.Partitions, p)

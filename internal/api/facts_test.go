@@ -299,6 +299,12 @@ func TestRefusalQuotesNoRecord(t *testing.T) {
 	}
 }
 
+func TestRemedyOfABatchGoesFirst(t *testing.T) {
+	if got := remedyOf(&record.InvalidError{Kind: record.InvalidRecord, Remedy: "send less"}); got != "send less" {
+		t.Error(got)
+	}
+}
+
 func TestUnknownServerErrorIsLogged(t *testing.T) {
 	withNode(t, nil, func(t *testing.T, x *fixture) {
 		var lines bytes.Buffer
@@ -318,6 +324,15 @@ func TestUnknownServerErrorIsLogged(t *testing.T) {
 		want("isolation level")
 		ask[*kmsg.MetadataResponse](x, 12, &kmsg.MetadataRequest{Topics: make([]kmsg.MetadataRequestTopic, 1)})
 		want("neither a name nor an id")
+		ask[*kmsg.IncrementalAlterConfigsResponse](x, 1, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "a",
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Op: 9, Value: new("1")}},
+		}}})
+		want("Unknown operations type 9")
+		x.h.Log = log
+		broken := &Request{Header: protocol.RequestHeader{Key: int16(kmsg.CreateTopics), Version: 7}, Principal: "User:ann", Session: &Session{Controller: true}}
+		x.h.handleInner(x.Context(), broken, newEnvelope(broken, true, []byte{9}))
+		want("request=CreateTopics")
 		LoggedCoordinatorCode(log, "offsets")(storage.ErrBatchTooLarge)
 		want("raise max.message.bytes")
 		LoggedCoordinatorCode(log, "offsets")(errors.New("unheard of"))

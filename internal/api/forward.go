@@ -220,7 +220,7 @@ func newEnvelope(r *Request, flexible bool, body []byte) *kmsg.EnvelopeRequest {
 func openEnvelope(r *Request, resp *kmsg.EnvelopeResponse) ([]byte, error) {
 	header := len(protocol.AppendResponseHeader(nil, r.Header.Key, r.Header.Version, 0))
 	if code := protocol.Code(resp.ErrorCode); code != protocol.None || len(resp.ResponseData) < header {
-		return nil, protocol.Errorf(protocol.UnknownServerError, "The controller has refused the request that this broker forwarded: %v", code)
+		return nil, protocol.Errorf(protocol.UnknownServerError, "The controller has refused the request that this broker forwarded: %v. See the controller's log.", code)
 	}
 	return resp.ResponseData[header:], nil
 }

@@ -12,6 +12,7 @@ import (
 	"ottla/internal/acl"
 	"ottla/internal/activity"
 	"ottla/internal/facts"
+	"ottla/internal/logging"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 )
@@ -89,7 +90,7 @@ func (h *Handler) observeErrors(r *Request) {
 	switch {
 	case r.unexpected != nil:
 		detail = detailOf(r.unexpected)
-	case key == kmsg.AlterConfigs, key == kmsg.IncrementalAlterConfigs:
+	case (key == kmsg.AlterConfigs || key == kmsg.IncrementalAlterConfigs) && refused != protocol.UnknownServerError:
 		detail = "" // the message may quote a password
 	case key == kmsg.AddPartitionsToTxn && refused == protocol.PolicyViolation:
 		detail = transactionTooLarge
@@ -97,7 +98,7 @@ func (h *Handler) observeErrors(r *Request) {
 	refusal := r.refusal(refused, detail)
 	// The coordinator records why it refuses a join, which the response has no field for.
 	if key != kmsg.JoinGroup || refused == protocol.InvalidGroupID {
-		h.recordRefusal(r, resourceOf(r.decoded, refused), refused, refusal)
+		h.recordRefusal(r, resourceOf(r.decoded, refused), refused, refusal, remedies[refused])
 	}
 }
 
@@ -111,9 +112,9 @@ func (r *Request) refusal(c protocol.Code, detail string) facts.Refusal {
 func isDenial(c protocol.Code) bool { return slices.Contains(denials[:], c) }
 
 // recordRefusal leaves out denials. They are events of their user, so that nobody can add events to a resource without a right on it.
-func (h *Handler) recordRefusal(r *Request, of activity.Resource, c protocol.Code, refusal facts.Refusal) {
+func (h *Handler) recordRefusal(r *Request, of activity.Resource, c protocol.Code, refusal facts.Refusal, remedy string) {
 	if !isDenial(c) {
-		h.record(r, of, facts.Event{Kind: facts.Refused, Request: refusal.Request, Error: refusal.Error, Detail: refusal.Detail, Remedy: remedies[c]})
+		h.record(r, of, facts.Event{Kind: facts.Refused, Request: refusal.Request, Error: refusal.Error, Detail: refusal.Detail, Remedy: remedy})
 	}
 }
 
@@ -151,7 +152,15 @@ func (h *Handler) refusedRecords(r *Request, topic string, err error) {
 		of = activity.Topic(topic)
 		r.Session.activity.RefusedIn(topic, reads, r.Header.Version, refusal)
 	}
-	h.recordRefusal(r, of, c, refusal)
+	h.recordRefusal(r, of, c, refusal, remedyOf(err))
+}
+
+// remedyOf prefers the remedy of a batch to that of its error code.
+func remedyOf(err error) string {
+	if invalid, ok := errors.AsType[*record.InvalidError](err); ok && invalid.Remedy != "" {
+		return invalid.Remedy
+	}
+	return remedies[code(err)]
 }
 
 // detailOf returns the most exact text of an error.
@@ -172,6 +181,13 @@ func withoutContent(message string) string {
 		return summary
 	}
 	return message
+}
+
+// forwardedFailed logs why the controller cannot answer a forwarded request. The broker learns only a code, and its
+// client gets UNKNOWN_SERVER_ERROR.
+func (h *Handler) forwardedFailed(r *Request, cause error) {
+	h.Log.WarnContext(logging.CausedBy(r.Principal, ""), "a forwarded request has failed",
+		"request", protocol.APIName(r.Header.Key), "client", r.Header.ClientID, "principal", r.Principal, "reason", cause, "remedy", reportIt)
 }
 
 // LoggedCoordinatorCode returns CoordinatorCode for the coordinator of an internal topic. The result also logs the cause

@@ -73,6 +73,9 @@ func submit[R any](ctx context.Context, c *Controller, decide func(*view) (outco
 	if refused, ok := ctx.Value(refusedKey{}).(*atomic.Bool); ok && errors.Is(err, protocol.NotController) {
 		refused.Store(true)
 	}
+	if protocol.CodeOf(err) == protocol.UnknownServerError && !errors.Is(err, errOutdated) { // a response has only the code
+		c.o.Log.Warn("a request to the controller has failed with UNKNOWN_SERVER_ERROR", "reason", err, "remedy", "report it as a bug, with the node's log")
+	}
 	return reply, err
 }
 

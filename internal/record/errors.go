@@ -58,6 +58,8 @@ type RecordError struct {
 type InvalidError struct {
 	Kind    Kind
 	Message string
+	// Remedy is for the log. It is set if the batch may have met a limit that Kafka does not have.
+	Remedy string
 	// Records lists at most MaxRecordErrors invalid records. It is empty if the error
 	// concerns the whole batch.
 	Records []RecordError

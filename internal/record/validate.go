@@ -1,5 +1,10 @@
 package record
 
+import (
+	"errors"
+	"fmt"
+)
+
 // Origin is the source of a batch. It determines which rules apply.
 type Origin int8
 
@@ -203,7 +208,14 @@ func (b Batch) check(w *worker, r *Rules, to *recompression) (extent, error) {
 // unreadable returns the error for records that cannot be decompressed. The checksum
 // was valid, so the producer sent them this way and a retry would not help.
 func unreadable(b Batch, err error) error {
-	return invalid(InvalidRecord, "the records cannot be decompressed as %s: %v", b.Compression(), err)
+	e := invalid(InvalidRecord, "the records cannot be decompressed as %s: %v", b.Compression(), err)
+	switch {
+	case errors.Is(err, ErrTooLarge):
+		e.Remedy = fmt.Sprintf("send batches of at most %d MiB before compression", MaxDecompressedBytes>>20)
+	case b.Compression() == Zstd: // the decoder cannot tell a distant match from damage
+		e.Remedy = fmt.Sprintf("if the producer's zstd window is above %d MiB, as at levels 20 to 22, lower the level or send smaller batches", decoderWindow>>20)
+	}
+	return e
 }
 
 // stamp is the part of step 5 that is written in place.
