@@ -292,6 +292,20 @@ func TestRefusalQuotesNoConfig(t *testing.T) {
 	})
 }
 
+func TestRefusalNamesTheLimitOfConfigs(t *testing.T) {
+	withNode(t, nil, func(t *testing.T, x *fixture) {
+		ask[*kmsg.AlterConfigsResponse](x, 2, &kmsg.AlterConfigsRequest{Resources: listOf(10_001, func(i int) kmsg.AlterConfigsRequestResource {
+			return kmsg.AlterConfigsRequestResource{
+				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: fmt.Sprint(i),
+				Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: "consumer.session.timeout.ms", Value: new("45000")}},
+			}
+		})})
+		if _, text := x.report(facts.Query{Clients: true}); !strings.Contains(text, "At most 10000 groups") {
+			t.Error(text)
+		}
+	})
+}
+
 func TestRefusalQuotesNoRecord(t *testing.T) {
 	err := &record.InvalidError{Kind: record.InvalidRecord, Records: []record.RecordError{{Message: `The value does not fit schema 1: "secret" is no number`}}}
 	if got := detailOf(err); got != "The value does not fit schema 1" {

@@ -90,8 +90,8 @@ func (h *Handler) observeErrors(r *Request) {
 	switch {
 	case r.unexpected != nil:
 		detail = detailOf(r.unexpected)
-	case (key == kmsg.AlterConfigs || key == kmsg.IncrementalAlterConfigs) && refused != protocol.UnknownServerError:
-		detail = "" // the message may quote a password
+	case mayQuotePassword(key, refused):
+		detail = ""
 	case key == kmsg.AddPartitionsToTxn && refused == protocol.PolicyViolation:
 		detail = transactionTooLarge
 	}
@@ -100,6 +100,11 @@ func (h *Handler) observeErrors(r *Request) {
 	if key != kmsg.JoinGroup || refused == protocol.InvalidGroupID {
 		h.recordRefusal(r, resourceOf(r.decoded, refused), refused, refusal, remedies[refused])
 	}
+}
+
+// mayQuotePassword reports whether the message of an error may have the value of a config.
+func mayQuotePassword(key kmsg.Key, c protocol.Code) bool {
+	return (key == kmsg.AlterConfigs || key == kmsg.IncrementalAlterConfigs) && c != protocol.UnknownServerError && c != protocol.PolicyViolation
 }
 
 // refusal notes and returns the last refusal of the sender.

@@ -169,7 +169,8 @@ func (n *namedResources) check(at metadata.ConfigResource) error {
 		}
 	}
 	if n.count[at.Type] >= maxNamedResources {
-		return protocol.Errorf(protocol.PolicyViolation, "At most %d groups, and as many client metrics subscriptions, can have configs.", maxNamedResources)
+		return protocol.Errorf(protocol.PolicyViolation,
+			"At most %d groups, and as many client metrics subscriptions, can have configs. Delete the configs of those that are no longer used.", maxNamedResources)
 	}
 	n.count[at.Type]++
 	return nil
