@@ -22,18 +22,19 @@ type queueLoad struct {
 	workers, keys, records int
 	hot                    float64 // the share of the records that have one key
 	work                   time.Duration
+	ahead                  bool // a member fetches while it works, which is franz-go's default
 }
 
-// BenchmarkKeyOrder measures ottla.share.order with franz-go's defaults, on a node that flushes.
+// BenchmarkKeyOrder measures ottla.share.order with franz-go, on a node that flushes.
 // Run it with -benchtime 1x. "busy" is the mean number of workers at work, and "sent/size" is what
 // they receive over the size of the keys and values.
 func BenchmarkKeyOrder(b *testing.B) {
 	const work = 10 * time.Millisecond
 	for _, l := range []queueLoad{
-		{"key", 8, 200, 4000, 0, work}, {"key", 8, 200, 4000, 0.1, work}, {"key", 64, 10_000, 40_000, 0, work},
-		{"none", 8, 10_000, 1_000_000, 0, 0}, {"key", 8, 10_000, 1_000_000, 0, 0},
+		{"key", 8, 200, 4000, 0, work, true}, {"key", 8, 200, 4000, 0.1, work, true}, {"key", 8, 200, 4000, 0.1, work, false},
+		{"key", 64, 10_000, 40_000, 0, work, true}, {"none", 8, 10_000, 1_000_000, 0, 0, true}, {"key", 8, 10_000, 1_000_000, 0, 0, true},
 	} {
-		b.Run(fmt.Sprintf("order=%s/workers=%d/keys=%d/hot=%v/work=%v", l.order, l.workers, l.keys, l.hot, l.work), func(b *testing.B) {
+		b.Run(fmt.Sprintf("order=%s/workers=%d/keys=%d/hot=%v/work=%v/ahead=%t", l.order, l.workers, l.keys, l.hot, l.work, l.ahead), func(b *testing.B) {
 			for b.Loop() {
 				l.run(b)
 			}
@@ -62,8 +63,12 @@ func (l queueLoad) run(b *testing.B) {
 	var bytes received
 	var done, busy, began, ended atomic.Int64
 	var workers sync.WaitGroup
+	opts := []kgo.Opt{kgo.SeedBrokers(node.Addr()), kgo.ShareGroup("g"), kgo.ConsumeTopics("t"), kgo.WithHooks(&bytes)}
+	if !l.ahead {
+		opts = append(opts, kgo.ShareMaxRecords(500), kgo.ShareMaxRecordsStrict())
+	}
 	for range l.workers {
-		client, err := kgo.NewClient(kgo.SeedBrokers(node.Addr()), kgo.ShareGroup("g"), kgo.ConsumeTopics("t"), kgo.WithHooks(&bytes))
+		client, err := kgo.NewClient(opts...)
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -174,8 +174,8 @@ func (c *client) askInFlight() kmsg.DescribeShareGroupOffsetsResponseGroupTopicP
 	return ask[*kmsg.DescribeShareGroupOffsetsResponse](c, 1, req).Groups[0].Topics[0].Partitions[0]
 }
 
-func (c *client) keyOrder() (text string) {
-	p := c.askInFlight()
+func (c *client) keyOrder() string {
+	p, text := c.askInFlight(), "none"
 	p.UnknownTags.Each(func(tag uint32, value []byte) {
 		if tag == protocol.KeyOrderTag {
 			text = string(value)

@@ -24,7 +24,7 @@ func writeKeyOrders(w io.Writer, g client.Group) {
 	table, rows := newTable("TOPIC", "#PARTITION", "#OFFSET", "KEY", "#HELD-BACK", "STATE", "#DELIVERIES", "#ALL-WAITING", "LIMIT"), 0
 	for _, o := range g.KeyOrders {
 		for _, b := range o.Blockers {
-			table.row(o.Topic, o.Partition, b.Offset, display.Optional(b.Key), b.Behind, b.State, b.Deliveries, o.Waiting, display.KeyLimit(o))
+			table.row(o.Topic, o.Partition, b.Offset, display.BlockerKey(b), b.Behind, b.State, b.Deliveries, o.Waiting, display.KeyLimit(o))
 			rows++
 		}
 	}

@@ -53,6 +53,19 @@ func TestShareAndStreamsGroups(t *testing.T) {
 	expect("group delete q", 0, "deleted q")
 	expect("group describe q", 1, "GROUP_ID_NOT_FOUND")
 
+	expect("topic create keyed", 0, "")
+	key := "<b>\x1b" + strings.Repeat("k", 100)
+	for range 3 {
+		if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "keyed", Key: []byte(key), Value: []byte("v")}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect("group config o --set ottla.share.order=key --set share.delivery.count.limit=10", 0, "altered group o")
+	expect("group reset-offsets o --share -t keyed --to-earliest --execute", 0, "")
+	expect("consume keyed --share-group o -c 3 --ack release -f %o", 0, "^000$")
+	expect("group describe o", 0, `hold back their key .* keyed 0 0 "<b>\\x1bk{56}…" 2 available [3-9] 2 20000 .* holds back 2 later records .*\[key_stuck\]`)
+	expect("group describe o --format json", 0, `"key_order": ?\[.*"held_back_records": ?2,`)
+
 	none := []kmsg.TaskIDs{}
 	for _, join := range []kmsg.Request{
 		&kmsg.ShareGroupHeartbeatRequest{GroupID: "q", MemberID: "m", SubscribedTopicNames: []string{"t"}},

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -63,12 +64,21 @@ func (dg Diagnoser) addBlockerKeys(ctx context.Context, orders []facts.KeyOrder)
 	for _, o := range worst[:min(len(worst), maxPartitions)] {
 		for i, b := range o.Blockers {
 			dg.glance(ctx, o.Topic, []*fetch.Scan{{Partition: o.Partition, Next: b.Offset, End: b.Offset + 1}}, func(r *kgo.Record) bool {
-				quoted := fmt.Sprintf("%.60q", r.Key)
-				o.Blockers[i].Key = new(quoted[1 : len(quoted)-1])
+				o.Blockers[i].Key = new(keyText(r.Key))
 				return false
 			})
 		}
 	}
+}
+
+// keyText shortens and escapes a key.
+func keyText(key []byte) string {
+	const longest = 60 // characters
+	quoted := fmt.Sprintf("%.*q", longest, key)
+	if utf8.RuneCount(key) > longest {
+		return quoted[1:len(quoted)-1] + "…"
+	}
+	return quoted[1 : len(quoted)-1]
 }
 
 // laggingByLeader returns the partitions in which a share group may have unfinished

@@ -192,7 +192,7 @@ func (c *call) showKeyOrders(orders []facts.KeyOrder) {
 		for _, b := range o.Blockers {
 			offset := numberCell(b.Offset)
 			offset.URL = (&message{topic: o.Topic, Partition: o.Partition}).recordURL("topic", count(b.Offset))
-			t.add(linkCell("topic", o.Topic), numberCell(o.Partition), offset, textCell(display.Optional(b.Key)), numberCell(b.Behind),
+			t.add(linkCell("topic", o.Topic), numberCell(o.Partition), offset, textCell(display.BlockerKey(b)), numberCell(b.Behind),
 				stateCell(b.State), numberCell(b.Deliveries), numberCell(o.Waiting), textCell(display.KeyLimit(o)))
 		}
 	}

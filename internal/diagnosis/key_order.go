@@ -18,7 +18,7 @@ func (g *Group) keyOrder(r *Result) {
 			}
 		}
 		if o.LimitReached && len(o.Blockers) > 0 {
-			r.addOrNote(failing(o.Blockers[0]), keyLimit(p, o))
+			r.addOrNote(failing(o.Blockers[0]) || o.ShortOfMemory, keyLimit(p, o))
 		}
 	}
 }
@@ -59,7 +59,10 @@ func keyLimit(p Partition, o facts.KeyOrder) Diagnosis {
 			p, count(o.Limit, "unfinished record"), b.Offset, count(b.Behind, "record"), keyOf(b)),
 		Remedy: "Only one worker at a time gets records of a key. To keep more workers busy, choose keys that spread the records.",
 	}
-	if failing(b) {
+	switch {
+	case o.ShortOfMemory:
+		d.Remedy = "The limit is so low because the leader's share groups use more than half of their memory. An administrator can raise ottla.memory.max."
+	case failing(b):
 		d.Remedy = "The other keys go on when that record is done."
 	}
 	return d

@@ -31,6 +31,9 @@ func TestKeyOrder(t *testing.T) {
 			Share: true, Members: []Member{{ID: "m", Client: facts.Client{ID: "billing-2"}}},
 			KeyOrders: []facts.KeyOrder{{Topic: "jobs", Partition: 2, Limit: 20_000, LimitReached: c.full, Blockers: []facts.Blocker{c.blocker}}},
 		})
+		if short := OfGroup(Group{Share: true, KeyOrders: []facts.KeyOrder{{LimitReached: true, ShortOfMemory: true, Blockers: []facts.Blocker{c.blocker}}}}); !strings.Contains(fmt.Sprint(short.Diagnoses), "ottla.memory.max") {
+			t.Errorf("%s, while memory is short: %+v", c.name, short)
+		}
 		var codes [2][]Code
 		for i, list := range [][]Diagnosis{r.Diagnoses, r.Notes} {
 			for _, d := range list {

@@ -9,8 +9,10 @@ type KeyOrder struct {
 	Waiting int64 `json:"waiting_records"`
 	// Limit is how many unfinished records the leader reads at most.
 	Limit int64 `json:"limit"`
-	// LimitReached means that the log has more records, and that none of those within the limit can be delivered.
+	// LimitReached means that the log has more records, while those within the limit wait for a few keys or for busy ones.
 	LimitReached bool `json:"limit_reached"`
+	// ShortOfMemory means that the leader has lowered the limit, to save memory.
+	ShortOfMemory bool `json:"short_of_memory,omitempty"`
 	// Blockers has the record that holds back the most. A second one follows if it was first delivered longer ago.
 	Blockers []Blocker `json:"blockers"`
 }
@@ -27,6 +29,6 @@ type Blocker struct {
 	// AgeMs is the time since this leader first delivered the record, 0 if it has not.
 	AgeMs int64 `json:"age_ms"`
 	// Key is never sent by a leader. A client reads it from the topic, with its own rights.
-	// It is shortened, and escaped as in a string of Go.
+	// It is escaped as in a string of Go, and ends with "…" if it was shortened.
 	Key *string `json:"key,omitempty"`
 }

@@ -63,7 +63,7 @@ func (s source) readLog(f *Fetch, maxBytes int, use func(from int64, read *repli
 		if s.followLog(); s.err() != nil {
 			return
 		}
-		if from, ok := s.window.Next(); ok {
+		if from, ok := s.readFrom(f); ok {
 			err = s.readAt(f, replica.ReadOptions{Offset: from, MaxBytes: maxBytes, MinOne: f.bytes == 0}, use)
 		}
 	})

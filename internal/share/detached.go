@@ -110,12 +110,9 @@ func (s source) nextRead() <-chan struct{} {
 }
 
 // confirmState precedes a write. The group may have been deleted and made again while
-// detached locks kept the partition open. Its state epoch can then be the same, and the
+// detached locks or keys kept the partition open. Its state epoch can then be the same, and the
 // old start offset would skip records.
 func (p *partition) confirmState() error {
-	if !p.detached.Load() {
-		return nil
-	}
 	s, err := p.ask(state.Read, state.State{})
 	if protocol.CodeOf(err) == protocol.UnknownServerError || err == nil && !p.continues(s) {
 		return replica.ErrNotLeader

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ottla/internal/protocol"
+	"ottla/internal/share/inflight"
 	"ottla/internal/share/state"
 	"ottla/internal/storage"
 	"ottla/internal/xsync"
@@ -46,6 +47,8 @@ type Fetch struct {
 	bytes   int
 	failed  bool
 	parked  bool
+	ahead   bool             // see fetch_ahead.go
+	portion inflight.Portion // of the source that is being read, if that keeps keys in order
 	slices  []*storage.Slice
 	// unfinished is a source that had records at the last try, but gave none.
 	unfinished *partition
@@ -88,6 +91,7 @@ func (m *Manager) Fetch(ctx context.Context, r *Request, forget []state.TopicPar
 	}
 	if r.Config.OrderByKey {
 		r.awaitWrites(ctx)
+		f.noteFetchAhead()
 	}
 	if len(f.sources) > 0 {
 		if !f.try(limits.MinBytes) {

@@ -18,10 +18,9 @@ import (
 const (
 	// keyReadBytes is how much of the log one try of a fetch reads for keys.
 	keyReadBytes = 1 << 20
-	// keyKeepTime lets the keys outlast the pause between two requests over HTTP.
-	keyKeepTime = time.Minute
-	// maxDecoders is how many record batches a node decompresses at once for such groups.
-	maxDecoders = 8
+	// keyKeepTime is how long the keys outlast the last session. A caller over HTTP has no session
+	// between its requests, and an operator wants to see the record on which the workers have crashed.
+	keyKeepTime = 15 * time.Minute
 )
 
 // hasUnreadKeys tells whether the log has keys that the window wants.
@@ -30,12 +29,15 @@ func (p *partition) hasUnreadKeys() bool {
 	return wanted && from < p.readableEnd() && !p.failing
 }
 
-// keepKeys keeps the partition open for a while, if it has read keys.
+// keepKeys keeps a partition without sessions open for a while, if it has keys.
 func (p *partition) keepKeys() {
-	if p.config.OrderByKey {
+	if p.sessions == 0 && p.window.HasKeys() {
 		now := p.m.options.Elapsed()
 		p.keysKept = now + keyKeepTime
 		p.expireBy(p.keysKept, now)
+		if p.cache.bytes > 0 {
+			p.expireBy(now+2*cacheTime, now) // no fetch will drop the batches
+		}
 	}
 }
 
@@ -94,10 +96,23 @@ func (p *partition) members() int64 {
 	return int64(p.sessions)
 }
 
-// scanByKey is scan for a window that is ordered by key.
+// readFrom returns the offset from which a fetch reads, if it has something to acquire.
+func (s source) readFrom(f *Fetch) (int64, bool) {
+	if !s.config.OrderByKey {
+		return s.window.Next()
+	}
+	if f.portion = f.choose(s.window, s.members(), s.m.options.Elapsed()); len(f.portion.Offsets) > 0 {
+		return f.portion.Offsets[0], true
+	}
+	if f.records > 0 {
+		f.limits.MaxRecords = min(f.limits.MaxRecords, f.portion.Most)
+	}
+	return 0, false
+}
+
+// scanByKey is scan for a window that is ordered by key. It acquires the portion that readFrom has chosen.
 func (s source) scanByKey(f *Fetch, a *inflight.Acquisition, from int64, read *replica.Read, limit timeLimit) (regions []Region, failure error) {
-	offsets, most := s.window.Portion(s.members(), f.records)
-	offsets = offsets[:min(int64(len(offsets)), a.MaxRecords)]
+	offsets := f.portion.Offsets[:min(int64(len(f.portion.Offsets)), a.MaxRecords)]
 	copies := &recordCopies{p: s.partition, slice: new(storage.Slice)}
 	err := eachBatch(s.window, from, read, func(header record.Batch, stored Region) bool {
 		begin, _ := slices.BinarySearch(offsets, header.BaseOffset())
@@ -114,8 +129,9 @@ func (s source) scanByKey(f *Fetch, a *inflight.Acquisition, from int64, read *r
 	if copies.finish(); copies.slice.Len() > 0 {
 		f.slices = append(f.slices, copies.slice)
 	}
-	if f.records+a.Records > 0 {
-		f.limits.MaxRecords = min(f.limits.MaxRecords, most)
+	if a.Records > 0 {
+		f.session.poll.at, f.session.poll.alone = s.m.options.Elapsed(), f.portion.Most == 1
+		f.limits.MaxRecords = min(f.limits.MaxRecords, f.portion.Most)
 	}
 	return regions, cmp.Or(err, failure)
 }

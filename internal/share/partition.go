@@ -29,8 +29,8 @@ import (
 //  5. Waiting fetches form a queue. New records wake only the first. When that
 //     one leaves it wakes the next, if records are left.
 //  6. The partition closes when it is fenced or the leader epoch ends. It also
-//     closes when it has no session, lock or backoff, and nothing to write. After
-//     a detached fetch, it keeps the keys that it has read for another minute.
+//     closes when it has no session, lock or backoff, and nothing to write. If it
+//     has the keys of unfinished records, it first waits for keyKeepTime.
 //
 // Rejected: every fetch watches the replica, as in Fetch. One record would wake
 // a hundred members, and only one gets it.
@@ -64,6 +64,7 @@ type partition struct {
 	charged  int64         // to Manager.bytes
 	// keysKept is until when the partition stays open for the keys that it has read; 0 afterwards.
 	keysKept time.Duration
+	cache    batchCache
 
 	// readsWanted counts the sessions that attached. readsDone is its value at
 	// the start of the last successful read.
@@ -155,7 +156,10 @@ func (p *partition) proceed() {
 			p.forwarding = true
 			p.m.running.Go(p.forwardDeadLetters)
 		}
-		p.charge(partitionBytes + p.window.Bytes())
+		if p.cache.bytes > 0 {
+			p.cache.dropUnused(p.m.options.Elapsed())
+		}
+		p.charge(partitionBytes + p.window.Bytes() + p.cache.bytes)
 	}
 	if p.sessions == 0 && p.readsWanted > 0 && !p.syncing && !p.forwarding && p.keysKept == 0 && (p.window == nil || p.window.NextDeadline() == 0) {
 		p.close(replica.ErrNotLeader)
@@ -174,7 +178,7 @@ func (p *partition) close(cause error) {
 	for _, f := range p.waiting {
 		f.signal()
 	}
-	p.window, p.next, p.waiting = nil, nil, nil
+	p.window, p.next, p.waiting, p.cache = nil, nil, nil, batchCache{}
 }
 
 // followLog closes the partition if its leader epoch is over. Otherwise it
@@ -261,7 +265,7 @@ func (p *partition) heldBack() bool {
 }
 
 // wake wakes the first waiting fetch if there is a record for it. A fetch with
-// MinBytes may decline, so the one after it is woken, too.
+// MinBytes, or one that is sent ahead, may decline. So the one after it is woken, too.
 func (p *partition) wake() {
 	if len(p.waiting) == 0 || p.window == nil {
 		return
@@ -271,7 +275,7 @@ func (p *partition) wake() {
 	}
 	for _, f := range p.waiting {
 		f.signal()
-		if f.limits.MinBytes <= 1 {
+		if f.limits.MinBytes <= 1 && !f.ahead {
 			return
 		}
 	}
@@ -306,14 +310,14 @@ func (p *partition) attach() (read uint64, ok bool) {
 func (p *partition) detach(s *session) {
 	p.change(func() {
 		p.sessions--
-		switch {
-		case p.window == nil:
-		case s.detached:
-			p.keepKeys()
-		default:
+		if p.window == nil {
+			return
+		}
+		if !s.detached {
 			p.configure()
 			p.window.ReleaseAll(s.member.ID)
 		}
+		p.keepKeys()
 	})
 }
 

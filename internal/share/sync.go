@@ -105,24 +105,34 @@ func (p *partition) ask(verb state.Verb, s state.State) (state.State, error) {
 		return s, err
 	case protocol.FencedLeaderEpoch, protocol.FencedStateEpoch:
 		return s, replica.ErrNotLeader
-	default:
-		return s, protocol.Errorf(protocol.UnknownServerError, "The share coordinator refused: %v", err)
+	case protocol.InvalidRequest:
+		if verb == state.Read {
+			return s, ErrNotStarted
+		}
 	}
+	return s, protocol.Errorf(protocol.UnknownServerError, "The share coordinator refused: %v", ops[0].Err)
 }
+
+// ErrNotStarted means that the group has no state for a partition. Kafka has no code of its own for that.
+var ErrNotStarted = protocol.Errorf(protocol.UnknownServerError, "The group has not started on the partition, or has been deleted. A member must join it first.")
 
 // write stores the changes of the window.
 func (p *partition) write() error {
 	var update state.State
 	var w *write
+	var unattended bool
 	if !p.change(func() {
-		w = p.lastWrite()
+		w, unattended = p.lastWrite(), p.detached.Load() || p.keysKept != 0
 		p.writing, p.next = w, nil
 		update.StateEpoch = p.stateEpoch
 		update.StartOffset, update.Complete, update.Batches = p.window.Changes()
 	}) {
 		return p.err()
 	}
-	err := p.confirmState()
+	var err error
+	if unattended {
+		err = p.confirmState()
+	}
 	if err == nil {
 		_, err = p.ask(state.Write, update)
 	}
@@ -152,6 +162,9 @@ func (p *partition) read(wanted uint64) error {
 		return err
 	}
 	p.change(func() {
+		if p.sessions > 0 {
+			p.keysKept = 0
+		}
 		if p.readsDone = wanted; p.readEnded != nil {
 			close(p.readEnded)
 			p.readEnded = nil
@@ -164,6 +177,7 @@ func (p *partition) read(wanted uint64) error {
 		p.stateEpoch, p.storedStart, p.storedComplete = s.StateEpoch, s.StartOffset, 0
 		p.window = inflight.New(inflight.Rules{}, s.StartOffset, s.Batches)
 		p.configure()
+		p.window.Changes() // an order of keys asks for a write, to learn the state that was just read
 		p.window.Stored(s.StartOffset, s.Batches)
 		p.followLog()
 	})
@@ -171,7 +185,7 @@ func (p *partition) read(wanted uint64) error {
 }
 
 // continues reports whether a stored state is the one that the window has written, and no
-// reset. Only sync may call it.
+// reset. A caller other than sync must hold mu.
 func (p *partition) continues(s state.State) bool {
 	unchanged := s.StartOffset == p.storedStart && (p.storedComplete == 0 || len(s.Batches) > 0)
 	return s.StateEpoch == p.stateEpoch && s.StartOffset != state.Unset && (unchanged || p.failing)

@@ -78,6 +78,14 @@ func EventDetails(e facts.Event) string {
 	return joinPresent("; ", parts...)
 }
 
+// BlockerKey quotes the key, so that an empty one differs from one that is not known.
+func BlockerKey(b facts.Blocker) string {
+	if b.Key == nil {
+		return ""
+	}
+	return `"` + *b.Key + `"`
+}
+
 // KeyLimit shows a partition's limit on unfinished records, such as "20000 (reached)".
 func KeyLimit(o facts.KeyOrder) string {
 	if o.LimitReached {

@@ -2,7 +2,6 @@ package inflight
 
 import (
 	"iter"
-	"math"
 	"sort"
 	"time"
 
@@ -28,6 +27,9 @@ type order struct {
 	records int64 // in all queues
 	// unread is the first unfinished offset whose key is not known. It is -1 before the first call of Stored.
 	unread int64
+	// acquired counts the deliveries. nextTurn is when a poll goes to the key that has waited longest.
+	acquired uint64
+	nextTurn time.Duration
 
 	// start and stored are the state at the share coordinator, or a part of it.
 	start  int64
@@ -40,10 +42,12 @@ type queue struct {
 	offsets []int64
 	// delivered is when the first record was first acquired, 0 before that.
 	delivered time.Duration
+	// served is order.acquired at the queue's last delivery, or when the queue was made.
+	served uint64
 }
 
 // The memory of a queue with its entries in both indexes, of an offset in it, and of a stored Batch.
-const queueBytes, offsetBytes, batchBytes = 112, 16, 24
+const queueBytes, offsetBytes, batchBytes = 128, 16, 24
 
 func (o *order) bytes() int64 {
 	if o == nil {
@@ -153,7 +157,7 @@ func (w *Window) AddKey(offset int64, key []byte) bool {
 		q = o.queues[hash]
 	}
 	if q == nil {
-		q = &queue{hash: hash}
+		q = &queue{hash: hash, served: o.acquired}
 		o.firsts.Load(offset, q)
 		if key != nil {
 			o.queues[hash] = q
@@ -172,11 +176,11 @@ func (o *order) skip(first, last int64) {
 	}
 }
 
-// free iterates over the queues whose first record can be acquired, oldest first, with that record's deliveries.
-func (w *Window) free() iter.Seq2[*queue, int16] {
+// free iterates over the queues whose first record can be acquired, from an offset on, with that record's deliveries.
+func (w *Window) free(from int64) iter.Seq2[*queue, int16] {
 	return func(yield func(*queue, int16) bool) {
-		runs := w.runs
-		w.order.firsts.Ascend(w.start, func(offset int64, q *queue) bool {
+		runs := w.runs[w.find(from):]
+		w.order.firsts.Ascend(from, func(offset int64, q *queue) bool {
 			for len(runs) > 0 && runs[0].Last < offset {
 				runs = runs[1:]
 			}
@@ -189,57 +193,8 @@ func (w *Window) free() iter.Seq2[*queue, int16] {
 }
 
 func (w *Window) firstFree() (offset int64, found bool) {
-	for q := range w.free() {
+	for q := range w.free(w.start) {
 		return q.offsets[0], true
 	}
 	return w.start, false
-}
-
-// Portion chooses the records for a fetch that has already taken some in other partitions. It
-// also returns how many records the whole fetch may have if it takes these.
-//
-// A member acknowledges when it has worked through its poll. So a key with q records that travels
-// in polls of n records needs the time of q×n records. All the work, divided among the members,
-// needs work/members. A poll is therefore limited to work/(members×q) for each of its keys: a key
-// with a long queue travels alone, and keys with one record are divided evenly.
-//
-// The oldest records come first. Rejected: the longest queues first, which starves rare keys.
-func (w *Window) Portion(members, taken int64) (offsets []int64, most int64) {
-	var work int64
-	for q := range w.free() {
-		work += int64(len(q.offsets))
-	}
-	locks := min(w.room().locks, max(1, w.Rules.MaxLocks/members))
-	most = math.MaxInt64
-	for q, deliveries := range w.free() {
-		n, offset := int64(len(offsets)), q.offsets[0]
-		if n >= locks || n > 0 && w.farApart(offsets[n-1], offset) {
-			break
-		}
-		if most = min(most, max(1, work/(members*int64(len(q.offsets))))); deliveries >= w.suspectFrom() {
-			most = 1 // it may crash its consumer, and must not make others fail
-		}
-		if taken+n >= most {
-			return offsets, taken + n
-		}
-		offsets = append(offsets, offset)
-	}
-	return offsets, most
-}
-
-// AcquireRecord locks an offset that Portion has just returned. It reports false if the record has
-// failed instead, because the delivery limit was lowered. The next acknowledgement joins the runs.
-func (w *Window) AcquireRecord(a *Acquisition, offset int64, now time.Duration) bool {
-	w.extend(offset + 1)
-	r := &w.cut(offset, offset)[0]
-	if r.Deliveries >= w.Rules.DeliveryLimit {
-		w.fail(r, Exhausted)
-		w.settle(offset)
-		return false
-	}
-	a.lock(r)
-	if q, _ := w.order.firsts.Get(offset); q.delivered == 0 {
-		q.delivered = now
-	}
-	return true
 }

@@ -17,6 +17,9 @@ func (w *Window) HeldBack() (records int64, ordered bool) {
 	return w.order.records - int64(w.order.firsts.Len()), true
 }
 
+// HasKeys reports whether the window knows the key of an unfinished record.
+func (w *Window) HasKeys() bool { return w.order != nil && w.order.records > 0 }
+
 // KeyOrder says what waits for which record. logEnd is the offset below which the group may read.
 // The result is nil if the window keeps no order.
 func (w *Window) KeyOrder(logEnd int64, now time.Duration) *facts.KeyOrder {
@@ -24,9 +27,7 @@ func (w *Window) KeyOrder(logEnd int64, now time.Duration) *facts.KeyOrder {
 	if !ordered {
 		return nil
 	}
-	_, hasFree := w.firstFree()
-	report := &facts.KeyOrder{Waiting: waiting, Limit: w.keyLimit(), Blockers: []facts.Blocker{}}
-	report.LimitReached = w.order.records >= report.Limit && w.order.unread < logEnd && !hasFree
+	report := &facts.KeyOrder{Waiting: waiting, Limit: w.keyLimit(), ShortOfMemory: w.Rules.FewKeys, Blockers: []facts.Blocker{}}
 	var longest, oldest facts.Blocker
 	w.order.firsts.Ascend(w.start, func(_ int64, q *queue) bool {
 		b := w.blocker(q, now)
@@ -38,6 +39,9 @@ func (w *Window) KeyOrder(logEnd int64, now time.Duration) *facts.KeyOrder {
 		}
 		return true
 	})
+	_, hasFree := w.firstFree()
+	tenth := report.Limit / 10 // NextUnread may leave that much room
+	report.LimitReached = w.order.records > report.Limit-tenth && w.order.unread < logEnd && (!hasFree || longest.Behind >= tenth)
 	if longest.Behind > 0 {
 		report.Blockers = append(report.Blockers, longest)
 	}

@@ -1,10 +1,12 @@
 package inflight
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,7 +15,9 @@ import (
 
 // orderModel drives an ordered window with random operations. It knows the keys of the log, and what is stored.
 type orderModel struct {
-	*testing.T
+	mutant  bool
+	failure string
+
 	rng  *rand.Rand
 	w    *Window
 	now  time.Duration
@@ -35,26 +39,45 @@ type update struct {
 // stored state, that no other record has to wait, and that all records are finished in the end.
 func TestOrderModel(t *testing.T) {
 	for seed := range uint64(120) {
-		m := &orderModel{T: t, rng: rand.New(rand.NewPCG(seed, 0)), held: map[int64]string{}}
-		rules := Rules{DeliveryLimit: int16(2 + seed%5), MaxLocks: 1 + int64(seed%7), DeadLetters: seed%2 == 0}
-		if seed%3 == 0 {
-			rules.Backoff, rules.MaxBackoff = 6, 30
-		}
-		for range 120 {
-			key := []byte(fmt.Sprint(m.rng.Uint64N(1 + seed%12)))
-			m.keys = append(m.keys, [][]byte{nil, {}, key, key, key, key, key, key}[m.rng.IntN(8)])
-			m.gone = append(m.gone, m.rng.IntN(10) == 0)
-		}
-		m.load(rules)
-		steps := []func(){m.read, m.acquire, m.acquire, m.acknowledge, m.acknowledge, m.expire, m.archive, m.write, m.write, m.write, m.disturb}
-		for step := 0; m.start < int64(len(m.keys)); step++ {
-			steps[m.rng.IntN(len(steps))]()
-			m.compare()
-			if t.Failed() || step > 50_000 {
-				t.Fatalf("seed %d, step %d, window %+v", seed, step, m.w)
-			}
+		if failure := runOrderModel(seed, false); failure != "" {
+			t.Fatalf("seed %d: %s", seed, failure)
 		}
 	}
+}
+
+// The mutant frees a key when its write begins.
+func TestOrderModelCatchesAMutant(t *testing.T) {
+	if failure := runOrderModel(1, true); !strings.Contains(failure, "is delivered: it waits for") {
+		t.Errorf("the model reports %q", failure)
+	}
+}
+
+// runOrderModel returns the first failure, or nothing.
+func runOrderModel(seed uint64, mutant bool) string {
+	m := &orderModel{rng: rand.New(rand.NewPCG(seed, 0)), held: map[int64]string{}, mutant: mutant}
+	rules := Rules{DeliveryLimit: int16(2 + seed%5), MaxLocks: 1 + int64(seed%7), DeadLetters: seed%2 == 0}
+	if seed%3 == 0 {
+		rules.Backoff, rules.MaxBackoff = 6, 30
+	}
+	for range 120 {
+		key := fmt.Append(nil, m.rng.Uint64N(1+seed%12))
+		m.keys = append(m.keys, [][]byte{nil, {}, key, key, key, key, key, key}[m.rng.IntN(8)])
+		m.gone = append(m.gone, m.rng.IntN(10) == 0)
+	}
+	m.load(rules)
+	steps := []func(){m.read, m.acquire, m.acquire, m.acknowledge, m.acknowledge, m.expire, m.archive, m.write, m.write, m.write, m.disturb}
+	for step := 0; m.start < int64(len(m.keys)) && m.failure == ""; step++ {
+		steps[m.rng.IntN(len(steps))]()
+		m.compare()
+		if step > 50_000 {
+			m.fail("the window stays at offset %d", m.w.start)
+		}
+	}
+	return m.failure
+}
+
+func (m *orderModel) fail(format string, args ...any) {
+	m.failure = cmp.Or(m.failure, fmt.Sprintf(format, args...))
 }
 
 func (m *orderModel) load(rules Rules) {
@@ -91,20 +114,20 @@ func (m *orderModel) read() {
 
 func (m *orderModel) acquire() {
 	a := Acquisition{Member: string(rune('a' + m.rng.IntN(3))), Deadline: m.now + 10}
-	offsets, _ := m.w.Portion(1+m.rng.Int64N(3), 0)
-	if next, ok := m.w.Next(); ok != (len(offsets) > 0) || ok && next != offsets[0] {
-		m.Errorf("the portion is %v, and Next returns %d, %t", offsets, next, ok)
+	offsets := m.w.Portion(1+m.rng.Int64N(3), 0, m.now*50*time.Millisecond).Offsets
+	if next, ok := m.w.Next(); ok != (len(offsets) > 0) || ok && next > offsets[0] {
+		m.fail("the portion is %v, and Next returns %d, %t", offsets, next, ok)
 	}
 	for _, o := range offsets {
 		if earlier := m.waitsFor(o); earlier >= 0 || m.held[o] != "" || m.storedDone(o) {
-			m.Errorf("offset %d is delivered: it waits for %d, and %q holds it", o, earlier, m.held[o])
+			m.fail("offset %d is delivered: it waits for %d, and %q holds it", o, earlier, m.held[o])
 		}
-		if m.w.AcquireRecord(&a, o, m.now) {
+		if m.w.AcquireRecord(&a, o, m.now*50*time.Millisecond) {
 			m.held[o] = a.Member
 		}
 	}
 	if locks := m.w.Count(Acquired); locks > m.w.Rules.MaxLocks {
-		m.Errorf("%d records are locked", locks)
+		m.fail("%d records are locked", locks)
 	}
 }
 
@@ -113,7 +136,7 @@ func (m *orderModel) acknowledge() {
 		if member := m.held[o]; member != "" && m.rng.IntN(2) == 0 {
 			kind := []int8{Accept, Accept, Release, Release, Reject, GiveBack}[m.rng.IntN(6)]
 			if err := m.w.Acknowledge(member, []Ack{{o, o, []int8{kind}}}, m.now, m.now+10); err != nil {
-				m.Error(err)
+				m.fail("%v", err)
 			}
 			delete(m.held, o)
 		}
@@ -143,6 +166,9 @@ func (m *orderModel) write() {
 		if m.w.Changed() {
 			m.writing = &update{}
 			m.writing.start, _, m.writing.batches = m.w.Changes()
+			if m.mutant {
+				m.w.Stored(m.writing.start, m.writing.batches)
+			}
 		}
 		return
 	}
@@ -176,13 +202,13 @@ func (m *orderModel) disturb() {
 // compare checks the free records against the rule, once all is stored.
 func (m *orderModel) compare() {
 	if m.w.order.records > m.w.keyLimit() {
-		m.Errorf("the window knows %d keys", m.w.order.records)
+		m.fail("the window knows %d keys", m.w.order.records)
 	}
 	if m.writing != nil || m.w.Changed() {
 		return
 	}
 	var got, want []int64
-	for q := range m.w.free() {
+	for q := range m.w.free(m.w.start) {
 		got = append(got, q.offsets[0])
 	}
 	for o := m.w.start; o < m.w.order.unread; o++ {
@@ -191,7 +217,7 @@ func (m *orderModel) compare() {
 		}
 	}
 	if !slices.Equal(got, want) {
-		m.Errorf("the offsets %v are free, want %v", got, want)
+		m.fail("the offsets %v are free, want %v", got, want)
 	}
 }
 
@@ -217,25 +243,47 @@ func TestPortion(t *testing.T) {
 		want                     string
 	}{
 		{"one member takes all free keys", "abcabc", 100, 1, 0, "[0 1 2] 3"},
+		{"even if one has more records", "aaabb", 100, 1, 0, "[0 3] 2"},
 		{"members divide the keys", "abcdefgh", 100, 4, 0, "[0 1] 2"},
 		{"and the records without a key", "........", 100, 4, 0, "[0 1] 2"},
-		{"and the locks", "abcdefghijkl", 4, 2, 0, "[0 1] 6"},
+		{"and the locks", "abcdefghijkl", 8, 2, 0, "[0 1] 6"},
 		{"fewer keys than members", "ab", 100, 8, 0, "[0] 1"},
 		{"a long queue travels alone", "abcdefghaaaaaaa", 100, 2, 0, "[0] 1"},
 		{"and ends the poll of others", "bcadefghaaaaaaa", 100, 2, 0, "[0 1] 2"},
 		{"also of other partitions", "abcdefghaaaaaaa", 100, 2, 3, "[] 3"},
 	} {
-		offsets, most := orderedWindow(c.maxLocks, c.keys).Portion(c.members, c.taken)
-		if got := fmt.Sprint(offsets, most); got != c.want {
+		p := orderedWindow(c.maxLocks, c.keys).Portion(c.members, c.taken, 0)
+		if got := fmt.Sprint(p.Offsets, p.Most); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
 		}
+	}
+}
+
+// Two members could spend a long time on two keys.
+func TestLongQueuesDoNotStarveOtherKeys(t *testing.T) {
+	w := orderedWindow(100, strings.Repeat("ab", 200)+"c.")
+	var served []int64
+	for now := time.Duration(1); now < 3*turnInterval; now += turnInterval / 10 {
+		a := Acquisition{Member: "m", Deadline: time.Hour}
+		for _, o := range w.Portion(2, 0, now).Offsets {
+			w.AcquireRecord(&a, o, now)
+			served = append(served, o)
+			if err := w.Acknowledge("m", []Ack{{o, o, []int8{Accept}}}, now, time.Hour); err != nil {
+				t.Fatal(err)
+			}
+		}
+		start, _, batches := w.Changes()
+		w.Stored(start, batches)
+	}
+	if !slices.Contains(served, 400) || !slices.Contains(served, 401) || len(served) < 30 {
+		t.Errorf("the offsets %v were delivered", served)
 	}
 }
 
 func TestSuspectOfAnOrderedWindowTravelsAlone(t *testing.T) {
 	w := orderedWindow(100, "abc")
 	for _, want := range []int{3, 3, 3, 1} {
-		offsets, _ := w.Portion(1, 0)
+		offsets := w.Portion(1, 0, 0).Offsets
 		if len(offsets) != want {
 			t.Fatalf("the portion is %v, want %d records", offsets, want)
 		}
@@ -258,6 +306,9 @@ func TestKeyOrder(t *testing.T) {
 	}}
 	if got := w.KeyOrder(11, 4*time.Second); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, want %+v", got, want)
+	}
+	if w.ReleaseAll("n"); !w.KeyOrder(11, 0).LimitReached {
+		t.Error("the limit is not reached while the longest queue waits for a member")
 	}
 	if w.KeyOrder(10, 0).LimitReached {
 		t.Error("the limit is reached, although the log has no further record")

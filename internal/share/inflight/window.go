@@ -3,8 +3,8 @@
 // delivered. It is pure: no clock, no lock, no I/O.
 //
 // Start reading at Window. acquire.go gives records out, acknowledge.go takes
-// them back, backoff.go lets them wait, order.go keeps each key in order, and
-// batch.go has the form in which they are stored.
+// them back, backoff.go lets them wait, order.go and portion.go keep each key in
+// order, and batch.go has the form in which they are stored.
 package inflight
 
 import (
