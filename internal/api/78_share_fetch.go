@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -44,19 +45,23 @@ func (h *Handler) shareFetch(ctx context.Context, r *Request) (Reply, error) {
 	}
 	h.fillShareFetch(r, resp, call.Results)
 	r.response = resp
-	h.observeShares(r, call.Results)
+	h.observeShares(r, call.Results, req.ShareSessionEpoch == protocol.DetachedEpoch)
 	return Reply{Repeatable: true, throttled: resp, Release: fetch.Release, Encode: func(dst []byte) (Payload, error) {
 		return encodeShareFetch(dst, resp, call.Results), nil
 	}}, nil
 }
 
 // observeShares reports the fetched bytes to the quotas and the list of clients.
-func (h *Handler) observeShares(r *Request, results []share.Result) {
+func (h *Handler) observeShares(r *Request, results []share.Result, detached bool) {
 	img := h.Controller.Image()
 	for i := range results {
 		result := &results[i]
 		r.usage.fetched += result.Bytes()
-		r.noteCause(result.Err)
+		if detached && errors.Is(result.Err, share.ErrNotStarted) {
+			r.expected = true // a queue over HTTP then starts its group
+		} else {
+			r.noteCause(result.Err)
+		}
 		r.noteCause(result.AckErr)
 		if t := img.TopicByID(result.TopicID); t != nil && result.Bytes() > 0 {
 			r.Session.activity.Read(activity.Read{Topic: t.Name, Offset: activity.NoOffset, Bytes: result.Bytes(), Version: -1})

@@ -27,25 +27,26 @@ func (h *Handler) describeShareGroupOffsets(ctx context.Context, r *Request, req
 			if err := r.Meter.Charge((1 + len(t.Partitions)) * (sharePartitionBytes + len(g.GroupID))); err != nil {
 				return nil, err
 			}
-			answer.Topics = append(answer.Topics, h.inFlight(ctx, r.Meter, g.GroupID, t))
+			answer.Topics = append(answer.Topics, h.inFlight(ctx, r, g.GroupID, t))
 		}
 		resp.Groups = append(resp.Groups, answer)
 	}
 	return resp, nil
 }
 
-// inFlight describes the records in flight of one topic. It stops when reqMeter fails.
-func (h *Handler) inFlight(ctx context.Context, reqMeter *meter.Meter, group string, asked kmsg.DescribeShareGroupOffsetsRequestGroupTopic) kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
+// inFlight describes the records in flight of one topic. It stops when the meter of r fails.
+func (h *Handler) inFlight(ctx context.Context, r *Request, group string, asked kmsg.DescribeShareGroupOffsetsRequestGroupTopic) kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
 	topic := kmsg.DescribeShareGroupOffsetsResponseGroupTopic{Topic: asked.Topic}
 	if t := h.Controller.Image().TopicByName(asked.Topic); t != nil {
 		topic.TopicID = t.ID
 	}
 	for _, id := range asked.Partitions {
 		list, order, err := h.Shares.InFlight(ctx, state.NewKey(group, topic.TopicID, id))
-		if reqMeter.Charge(len(list)*4*meter.Size[protocol.InFlight]()) != nil {
+		if r.Meter.Charge(len(list)*4*meter.Size[protocol.InFlight]()) != nil {
 			break
 		}
 		p := kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{Partition: id, StartOffset: state.Unset, Lag: state.Unset}
+		r.noteCause(err)
 		p.ErrorCode, p.ErrorMessage = shareError(err)
 		protocol.SetInFlight(&p.UnknownTags, list)
 		if order != nil {

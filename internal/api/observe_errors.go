@@ -84,7 +84,7 @@ func (h *Handler) observeErrors(r *Request) {
 			refused, detail = c, message
 		}
 	})
-	if refused == protocol.None {
+	if refused == protocol.None || refused == protocol.UnknownServerError && r.expected && r.unexpected == nil {
 		return
 	}
 	switch {

@@ -59,6 +59,7 @@ type Request struct {
 	decoded           kmsg.Request
 	response          kmsg.Response
 	unexpected        error // the cause of an UNKNOWN_SERVER_ERROR
+	expected          bool  // the response has such an error in the normal course of things
 	refusals, denials uint8 // how many have been recorded
 	topicsByID        bool  // of Metadata
 }

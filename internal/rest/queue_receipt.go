@@ -8,6 +8,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/protocol"
 )
 
 // secret is the member id of one ShareFetch. The leader takes acknowledgements of its
@@ -54,8 +56,17 @@ func shareError(code int16, message *string) error {
 	if err == nil || message == nil {
 		return err
 	}
-	return fmt.Errorf("%w %.300s", err, *message)
+	return worded{err, fmt.Sprintf("%s: %.300s", protocol.Code(code).Name(), *message)}
 }
+
+// worded is an error code with the leader's own message. The code's usual description may name another cause.
+type worded struct {
+	code error
+	text string
+}
+
+func (w worded) Error() string { return w.text }
+func (w worded) Unwrap() error { return w.code }
 
 // leaderError is the error of a whole ShareFetch or ShareAcknowledge, or nil.
 func leaderError(leader int32, code int16) error {
