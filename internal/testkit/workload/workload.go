@@ -94,7 +94,7 @@ func Settings(replicas int) map[string]string {
 		"share.coordinator.state.topic.replication.factor": factor, "share.coordinator.state.topic.num.partitions": "1", "share.coordinator.state.topic.min.isr": minISR,
 		"share.coordinator.snapshot.update.records.per.snapshot": "10", "share.coordinator.state.topic.prune.interval.ms": "5000",
 		"group.share.min.heartbeat.interval.ms": "1000", "group.share.heartbeat.interval.ms": "1000",
-		"group.share.min.record.lock.duration.ms": "5000", "group.share.record.lock.duration.ms": "5000",
+		"group.share.min.record.lock.duration.ms": "5000", "group.share.record.lock.duration.ms": "5000", "group.share.max.delivery.count.limit": "25",
 		"log.initial.task.delay.ms": "1000", "log.retention.check.interval.ms": "2000", "log.cleaner.backoff.ms": "5000",
 	}
 }
