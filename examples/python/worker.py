@@ -42,6 +42,7 @@ def main() -> None:
         "bootstrap.servers": os.environ.get("BOOTSTRAP_SERVERS", "localhost:9092"),
         "group.id": "shipping",
         "share.acknowledgement.mode": "explicit",
+        "fetch.wait.max.ms": 10,  # the client asks one broker at a time, and would wait 500 ms at each idle one
     })
     try:
         consumer.subscribe(["orders"])
