@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
+	"ottla/internal/xsync"
 )
 
 // queueLoad is a backlog in one partition, and the members of a share group that work it off.
@@ -77,7 +78,7 @@ func (l queueLoad) run(b *testing.B) {
 			for ctx.Err() == nil {
 				records, start := client.PollFetches(ctx).NumRecords(), time.Now()
 				began.CompareAndSwap(0, start.UnixNano())
-				time.Sleep(time.Duration(records) * l.work)
+				xsync.Sleep(b.Context(), time.Duration(records)*l.work) // it stands for the work, such as calls to a database
 				busy.Add(int64(time.Since(start)))
 				if records > 0 && done.Add(int64(records)) >= int64(l.records) {
 					ended.Store(time.Now().UnixNano())

@@ -50,7 +50,8 @@ func ShareOrderWarnings(img *metadata.Image, self int32) []health.Finding {
 	if len(groups) == 0 {
 		return nil
 	}
-	if slices.Sort(groups); len(groups) > maxNamed {
+	slices.Sort(groups)
+	if len(groups) > maxNamed {
 		groups = append(groups[:maxNamed], "and others")
 	}
 	return []health.Finding{{

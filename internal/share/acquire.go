@@ -60,7 +60,8 @@ func (s source) readLog(f *Fetch, maxBytes int, use func(from int64, read *repli
 			}
 			return
 		}
-		if s.followLog(); s.err() != nil {
+		s.followLog()
+		if s.err() != nil {
 			return
 		}
 		if from, ok := s.readFrom(f); ok {

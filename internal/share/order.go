@@ -46,7 +46,8 @@ func (s source) readKeys(f *Fetch) error {
 	if !s.hasUnreadKeys() {
 		return nil
 	}
-	if s.followLog(); s.err() != nil {
+	s.followLog()
+	if s.err() != nil {
 		return nil
 	}
 	from, _ := s.window.NextUnread()
@@ -126,7 +127,8 @@ func (s source) scanByKey(f *Fetch, a *inflight.Acquisition, from int64, read *r
 		}
 		return end < len(offsets) && len(regions) < maxRegions && failure == nil
 	})
-	if copies.finish(); copies.slice.Len() > 0 {
+	copies.finish()
+	if copies.slice.Len() > 0 {
 		f.slices = append(f.slices, copies.slice)
 	}
 	if a.Records > 0 {

@@ -307,7 +307,8 @@ func TestKeyOrder(t *testing.T) {
 	if got := w.KeyOrder(11, 4*time.Second); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, want %+v", got, want)
 	}
-	if w.ReleaseAll("n"); !w.KeyOrder(11, 0).LimitReached {
+	w.ReleaseAll("n")
+	if !w.KeyOrder(11, 0).LimitReached {
 		t.Error("the limit is not reached while the longest queue waits for a member")
 	}
 	if w.KeyOrder(10, 0).LimitReached {
