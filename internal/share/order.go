@@ -94,7 +94,7 @@ func (p *partition) members() int64 {
 	if p.detached.Load() {
 		return int64(max(p.sessions, p.window.Holders()+1))
 	}
-	return int64(p.sessions)
+	return int64(max(1, p.sessions)) // another request of the session may have dropped the partition
 }
 
 // readFrom returns the offset from which a fetch reads, if it has something to acquire.
