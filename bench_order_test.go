@@ -53,7 +53,11 @@ func (r *received) OnBrokerRead(_ kgo.BrokerMetadata, key int16, bytes int, _, _
 }
 
 func (l queueLoad) run(b *testing.B) {
-	node, err := ottla.Start(b.Context(), ottla.Config{Dir: b.TempDir(), Properties: map[string]string{"offsets.topic.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1"}})
+	node, err := ottla.Start(b.Context(), ottla.Config{Dir: b.TempDir(), Properties: map[string]string{
+		"offsets.topic.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
+		// A member that has joined gets the partition with its next heartbeat, which by default takes five seconds.
+		"group.share.min.heartbeat.interval.ms": "200", "group.share.heartbeat.interval.ms": "200", "group.share.assignment.interval.ms": "0",
+	}})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -114,7 +114,7 @@ func (s *session) acknowledgePartition(r *Request, tp state.TopicPartition, acks
 	if err != nil {
 		return nil, err
 	}
-	s.poll.renews = s.poll.renews || renews
+	s.polls.renews = s.polls.renews || renews
 	return p.acknowledge(s, acks)
 }
 

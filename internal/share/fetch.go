@@ -92,6 +92,7 @@ func (m *Manager) Fetch(ctx context.Context, r *Request, forget []state.TopicPar
 	if r.Config.OrderByKey {
 		r.awaitWrites(ctx)
 		f.noteFetchAhead()
+		f.limitFirstPolls()
 	}
 	if len(f.sources) > 0 {
 		if !f.try(limits.MinBytes) {

@@ -15,10 +15,12 @@ import (
 //  2. A record that must travel alone is neither fetched ahead nor followed by a poll that is.
 //     It would wait in a client's buffer, while another member could work on it.
 
-// lastPoll is what a session remembers for these rules.
-type lastPoll struct {
-	at    time.Duration
-	alone bool
+// polls is what a session remembers of the member's polls.
+type polls struct {
+	// records counts the records of all polls. at is the time of the last one, and alone says that its record had to travel alone.
+	records int64
+	at      time.Duration
+	alone   bool
 	// renews is set once the member has renewed a lock. It then works on several polls at once, and rule 2 would block it.
 	renews bool
 }
@@ -31,8 +33,8 @@ func (f *Fetch) noteFetchAhead() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if slices.ContainsFunc(f.sources, func(from source) bool { return from.heldBy(s.member.ID) }) {
-		f.limits.MaxWait = min(f.limits.MaxWait, max(shortest, (s.m.options.Elapsed()-s.poll.at)/4))
-		f.ahead = !s.poll.renews
+		f.limits.MaxWait = min(f.limits.MaxWait, max(shortest, (s.m.options.Elapsed()-s.polls.at)/4))
+		f.ahead = !s.polls.renews
 	}
 }
 
@@ -41,7 +43,7 @@ func (f *Fetch) choose(w *inflight.Window, members int64, now time.Duration) inf
 	switch {
 	case !f.ahead || members == 1:
 		return w.Portion(members, f.records, now)
-	case f.session.poll.alone:
+	case f.session.polls.alone:
 		return inflight.Portion{Most: f.records}
 	}
 	p := w.Portion(members, f.records+1, now)

@@ -97,6 +97,18 @@ func (p *partition) members() int64 {
 	return int64(max(1, p.sessions)) // another request of the session may have dropped the partition
 }
 
+// limitFirstPolls lets the polls of a new session double in size. When a group starts on a backlog, the
+// first member would otherwise take the work of those that come a moment later.
+func (f *Fetch) limitFirstPolls() {
+	const first = 16
+	s := f.session
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.detached {
+		f.limits.MaxRecords = min(f.limits.MaxRecords, first+s.polls.records)
+	}
+}
+
 // readFrom returns the offset from which a fetch reads, if it has something to acquire.
 func (s source) readFrom(f *Fetch) (int64, bool) {
 	if !s.config.OrderByKey {
@@ -132,7 +144,8 @@ func (s source) scanByKey(f *Fetch, a *inflight.Acquisition, from int64, read *r
 		f.slices = append(f.slices, copies.slice)
 	}
 	if a.Records > 0 {
-		f.session.poll.at, f.session.poll.alone = s.m.options.Elapsed(), f.portion.Most == 1
+		polls := &f.session.polls
+		polls.records, polls.at, polls.alone = polls.records+a.Records, s.m.options.Elapsed(), f.portion.Most == 1
 		f.limits.MaxRecords = min(f.limits.MaxRecords, f.portion.Most)
 	}
 	return regions, cmp.Or(err, failure)

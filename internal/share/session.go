@@ -45,7 +45,7 @@ type session struct {
 	index   map[state.TopicPartition]*entry
 	turn    int    // index of the entry that the next fetch begins with
 	fetch   *Fetch // the only fetch that may acquire, or nil
-	poll    lastPoll
+	polls   polls
 }
 
 // entry is a partition of a session.
