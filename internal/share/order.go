@@ -47,8 +47,8 @@ func (s source) readKeys(f *Fetch) error {
 		return nil
 	}
 	s.followLog()
-	if s.err() != nil {
-		return nil
+	if err := s.err(); err != nil {
+		return err
 	}
 	from, _ := s.window.NextUnread()
 	return s.readAt(f, replica.ReadOptions{Offset: from, MaxBytes: keyReadBytes, MinOne: true}, func(from int64, read *replica.Read) (failure error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -91,7 +92,7 @@ func KeyLimit(o facts.KeyOrder) string {
 	if o.LimitReached {
 		return fmt.Sprint(o.Limit, " (reached)")
 	}
-	return fmt.Sprint(o.Limit)
+	return strconv.FormatInt(o.Limit, 10)
 }
 
 func joinPresent(separator string, parts ...string) string {

@@ -30,6 +30,9 @@ type orderModel struct {
 	writing *update
 }
 
+// turnScale makes the model's few nanoseconds long enough for a turnInterval.
+const turnScale = 50_000_000
+
 type update struct {
 	start   int64
 	batches []Batch
@@ -114,7 +117,7 @@ func (m *orderModel) read() {
 
 func (m *orderModel) acquire() {
 	a := Acquisition{Member: string(rune('a' + m.rng.IntN(3))), Deadline: m.now + 10}
-	offsets := m.w.Portion(1+m.rng.Int64N(3), 0, m.now*50*time.Millisecond).Offsets
+	offsets := m.w.Portion(1+m.rng.Int64N(3), 0, m.now*turnScale).Offsets
 	if next, ok := m.w.Next(); ok != (len(offsets) > 0) || ok && next > offsets[0] {
 		m.fail("the portion is %v, and Next returns %d, %t", offsets, next, ok)
 	}
@@ -122,7 +125,7 @@ func (m *orderModel) acquire() {
 		if earlier := m.waitsFor(o); earlier >= 0 || m.held[o] != "" || m.storedDone(o) {
 			m.fail("offset %d is delivered: it waits for %d, and %q holds it", o, earlier, m.held[o])
 		}
-		if m.w.AcquireRecord(&a, o, m.now*50*time.Millisecond) {
+		if m.w.AcquireRecord(&a, o, m.now*turnScale) {
 			m.held[o] = a.Member
 		}
 	}
