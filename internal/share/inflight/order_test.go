@@ -211,8 +211,12 @@ func (m *orderModel) compare() {
 		return
 	}
 	var got, want []int64
+	var work int64
 	for q := range m.w.free(m.w.start) {
-		got = append(got, q.offsets[0])
+		got, work = append(got, q.offsets[0]), work+int64(len(q.offsets))
+	}
+	if m.w.freeWork() != work {
+		m.fail("the free queues have %d records, not %d", work, m.w.freeWork())
 	}
 	for o := m.w.start; o < m.w.order.unread; o++ {
 		if !m.gone[o] && m.waitsFor(o) < 0 && (o >= m.w.end || m.w.runs[m.w.find(o)].acquirable()) {

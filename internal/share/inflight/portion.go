@@ -25,10 +25,10 @@ const turnInterval = time.Second
 // The oldest records come first, so a long queue goes on without a pause once it is behind. A few such
 // queues could occupy all members. So once in a turnInterval, the poll begins at the key that has waited longest.
 func (w *Window) Portion(members, taken int64, now time.Duration) Portion {
-	work, from := w.survey(now)
+	work := w.freeWork()
 	locks := min(w.room().locks, max(1, w.Rules.MaxLocks/(2*members))) // a member that fetches ahead holds two polls
 	p := Portion{Most: math.MaxInt64}
-	for q, deliveries := range w.free(from) {
+	for q, deliveries := range w.free(w.pollStart(now)) {
 		n, offset := int64(len(p.Offsets)), q.offsets[0]
 		if n >= locks || n > 0 && w.farApart(p.Offsets[n-1], offset) {
 			break
@@ -44,18 +44,34 @@ func (w *Window) Portion(members, taken int64, now time.Duration) Portion {
 	return p
 }
 
-// survey returns the number of records in the free queues, and the offset at which the next poll begins.
-func (w *Window) survey(now time.Duration) (work, from int64) {
-	var longest *queue
+// freeWork returns the number of records in the free queues. It visits only the queues
+// that begin inside the window, because all later ones are free.
+func (w *Window) freeWork() int64 {
+	work, runs := w.order.records, w.runs
+	w.order.firsts.Scan(func(offset int64, q *queue) bool {
+		for len(runs) > 0 && runs[0].Last < offset {
+			runs = runs[1:]
+		}
+		if offset < w.start || len(runs) > 0 && !runs[0].acquirable() {
+			work -= int64(len(q.offsets))
+		}
+		return offset < w.end
+	})
+	return work
+}
+
+// pollStart returns the offset at which the next poll begins.
+func (w *Window) pollStart(now time.Duration) int64 {
+	if w.order.nextTurn == 0 || now < w.order.nextTurn {
+		return w.start
+	}
+	from, served := w.start, uint64(math.MaxUint64)
 	for q := range w.free(w.start) {
-		if work += int64(len(q.offsets)); longest == nil || q.served < longest.served {
-			longest = q
+		if q.served < served {
+			from, served = q.offsets[0], q.served
 		}
 	}
-	if longest == nil || w.order.nextTurn == 0 || now < w.order.nextTurn {
-		return work, w.start
-	}
-	return work, longest.offsets[0]
+	return from
 }
 
 // AcquireRecord locks an offset that Portion has just returned. It reports false if the record has
