@@ -112,6 +112,7 @@ func (f *Fetch) limitFirstPolls() {
 // readFrom returns the offset from which a fetch reads, if it has something to acquire.
 func (s source) readFrom(f *Fetch) (int64, bool) {
 	if !s.config.OrderByKey {
+		f.portion = inflight.Portion{} // timeLimit reads the configs again, and may find the order switched on
 		return s.window.Next()
 	}
 	if f.portion = f.choose(s.window, s.members(), s.m.options.Elapsed()); len(f.portion.Offsets) > 0 {
