@@ -35,7 +35,9 @@ var mutantPlans = map[string]func(*plan.Plan){
 	// The acknowledgement must be lost after the next record of its key has left.
 	"share-key-freed-before-stored": func(p *plan.Plan) {
 		p.Clients, p.Pace = []string{"key-worker", "key-worker", "key-worker"}, 20*time.Millisecond
-		repeatFault(p, plan.Fault{Kind: plan.Isolate, For: 6 * time.Second, Node: 1 + int(p.Seed)%len(p.Roles)}, 10*time.Second)
+		p.Settings["ottla.durability"], p.Duration = "fsync", 2*time.Minute
+		repeatFault(p, plan.Fault{Kind: plan.Blackout, For: time.Second, Node: plan.All}, 20*time.Second)
+		p.Faults = slices.Insert(p.Faults, 0, plan.Fault{Kind: plan.SlowDisk, At: time.Second, For: p.Duration, Node: plan.All})
 	},
 	"configured-factor-lowered": func(p *plan.Plan) {
 		p.Early, p.Clients, p.Operations, p.Lasting = true, []string{"committer", "transactor"}, nil, nil
