@@ -246,7 +246,7 @@ func (f *follower) take(ctx context.Context, addr string, from anchor, p *kmsg.F
 		if kafka {
 			c.numberPrivately()
 		}
-		if snap != nil && !c.installing() {
+		if snap != nil && c.lacks(end) { // the node may have applied more during the copy
 			if c.store.brokerOnly && findVoter(c.voters, c.id) == nil {
 				c.numberSnapshot(snap, kafka)
 			}
@@ -272,14 +272,17 @@ func (f *follower) take(ctx context.Context, addr string, from anchor, p *kmsg.F
 func (f *follower) lacks(end int64) bool {
 	var lacks bool
 	err := f.node.do(func(c *core) error {
-		lacks = !c.installing() && c.applied.offset < end
+		lacks = c.lacks(end)
 		return nil
 	})
 	return err == nil && lacks
 }
 
-// installing tells whether raft has taken a snapshot that is not applied yet.
-func (c *core) installing() bool { return c.restored > c.applied.index }
+// lacks is false while committed entries or another snapshot wait to be applied, because those may
+// reach further. Raft would not refuse an older snapshot that has got a private index.
+func (c *core) lacks(end int64) bool {
+	return c.raw.BasicStatus().GetCommit() <= c.applied.index && c.applied.offset < end
+}
 
 // appendMessage returns the message that appends and commits the batches below a
 // high watermark, and the offset after them.

@@ -168,7 +168,7 @@ func (k *fakeLeader) transport() *Transport {
 }
 
 // observe runs broker 1 during a function. want compares its topics.
-func (k *fakeLeader) observe(mem *vfs.Mem, during func(n *Node, want func(string))) {
+func (k *fakeLeader) observe(mem vfs.FS, during func(n *Node, want func(string))) {
 	transport := k.transport()
 	o, state := testOptions(mem), newOwner()
 	o.Observe, o.BrokerOnly, o.Send, o.SnapshotSource, o.Tick = true, true, transport.Send, state.source, 10*time.Millisecond
@@ -234,6 +234,32 @@ func TestBrokerFollowsKafka(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The broker fetches from its applied offset, which a slow disk holds back. The leader may then offer
+// a snapshot that is older than the batches that the broker has already taken.
+func TestBrokerOnASlowDiskTakesNoOlderSnapshot(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		k, disk := &fakeLeader{T: t}, vfs.NewFault(vfs.NewMem())
+		k.elect()
+		k.commit("a")
+		k.observe(disk, func(_ *Node, want func(string)) {
+			k.change(func() {
+				k.trim(snapshotMeta{private: true, static: true}, "only-in-the-snapshot")
+				older := k.snapshot
+				k.snapshot = Seed{}
+				k.commit("b")
+				disk.Add(vfs.Rule{Op: vfs.OpSync, Path: ".log", Count: 1, Hook: func(vfs.Event) {
+					k.mu.Lock()
+					k.snapshot = older
+					k.mu.Unlock()
+					time.Sleep(time.Second)
+				}})
+			})
+			k.change(func() {})
+			want("a trimmed b")
+		})
+	})
 }
 
 func TestBrokerDropsTheUncommittedEndOfKafkasFolder(t *testing.T) {
