@@ -278,10 +278,14 @@ func (f *follower) lacks(end int64) bool {
 	return err == nil && lacks
 }
 
-// lacks is false while committed entries or another snapshot wait to be applied, because those may
-// reach further. Raft would not refuse an older snapshot that has got a private index.
+// lacks also counts the entries that wait to be applied, because raft would not refuse an older snapshot
+// that has got a private index. It is false while another snapshot waits.
 func (c *core) lacks(end int64) bool {
-	return c.raw.BasicStatus().GetCommit() <= c.applied.index && c.applied.offset < end
+	committed := c.raw.BasicStatus().GetCommit()
+	if committed <= c.applied.index {
+		return c.applied.offset < end
+	}
+	return c.restored <= c.applied.index && committed <= c.tip.index && c.tip.offset < end
 }
 
 // appendMessage returns the message that appends and commits the batches below a
