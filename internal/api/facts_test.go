@@ -338,11 +338,6 @@ func TestUnknownServerErrorIsLogged(t *testing.T) {
 		want("isolation level")
 		ask[*kmsg.MetadataResponse](x, 12, &kmsg.MetadataRequest{Topics: make([]kmsg.MetadataRequestTopic, 1)})
 		want("neither a name nor an id")
-		ask[*kmsg.IncrementalAlterConfigsResponse](x, 1, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "a",
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Op: 9, Value: new("1")}},
-		}}})
-		want("Unknown operations type 9")
 		x.h.Log = log
 		broken := &Request{Header: protocol.RequestHeader{Key: int16(kmsg.CreateTopics), Version: 7}, Principal: "User:ann", Session: &Session{Controller: true}}
 		x.h.handleInner(x.Context(), broken, newEnvelope(broken, true, []byte{9}))

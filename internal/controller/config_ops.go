@@ -129,7 +129,7 @@ func (op configOp) apply(at metadata.ConfigResource, old string, had bool) (*str
 		if at.Type == metadata.ResourceBroker {
 			return nil, protocol.Errorf(protocol.InvalidRequest, "Unknown operations type %d", op.op)
 		}
-		return nil, protocol.Errorf(protocol.UnknownServerError, "Unknown operations type %d", op.op) // the code is Kafka's
+		return nil, protocol.UnknownServerError
 	}
 	key, known := lookup(at, op.name)
 	if !known || key.Type != config.List {
