@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"iter"
 	"net/netip"
 	"slices"
@@ -66,9 +67,27 @@ type Verdict struct {
 	ACL *Binding
 }
 
-// Load replaces all ACLs. A concurrent decision sees all old or all new ones.
+// Load replaces all ACLs, as Update does.
 func (a *Authorizer) Load(bindings iter.Seq[Binding]) {
-	a.index.Store(newIndex(bindings))
+	all := map[string][]Binding{}
+	for b := range bindings {
+		all[b.Principal] = append(all[b.Principal], b)
+	}
+	a.store(new(index), all)
+}
+
+// Update replaces all ACLs of some principals, and keeps the lists. A concurrent decision sees all old
+// or all new ones. The first call counts as Load. Only one goroutine at a time may call the two.
+func (a *Authorizer) Update(byPrincipal map[string][]Binding) {
+	a.store(cmp.Or(a.index.Load(), new(index)), byPrincipal)
+}
+
+func (a *Authorizer) store(old *index, changed map[string][]Binding) {
+	next := old.with(changed)
+	if a.AllowIfNoACL {
+		next.updatePatterns(old, changed)
+	}
+	a.index.Store(next)
 	a.loads.Add(1)
 }
 
@@ -141,16 +160,16 @@ func (a *Authorizer) decide(c *Caller, op Operation, t ResourceType, name string
 	if x == nil {
 		return Verdict{Rule: "NotLoaded"}
 	}
-	v := a.decideByACLs(&x[t], c, op, name)
+	v := a.decideByACLs(x, c, op, t, name)
 	if original, isSaved := SavedFrom(name); isSaved && v.Allowed && t == Topic && (op == Read || op == Delete) {
-		return a.decideByACLs(&x[t], c, op, original)
+		return a.decideByACLs(x, c, op, t, original)
 	}
 	if v.Allowed || v.ACL != nil || t != Group && t != TransactionalID {
 		return v
 	}
 	for _, prefix := range [...]string{RedrivePrefix, DelayStartPrefix} {
 		if own, found := strings.CutPrefix(name, prefix); found {
-			if derived := a.decideByACLs(&x[t], c, op, own); derived.ACL != nil {
+			if derived := a.decideByACLs(x, c, op, t, own); derived.ACL != nil {
 				return derived
 			}
 		}
@@ -166,15 +185,15 @@ const (
 	DelayStartPrefix = "ottla-delay-start-"
 )
 
-func (a *Authorizer) decideByACLs(x *typeIndex, c *Caller, op Operation, name string) Verdict {
+func (a *Authorizer) decideByACLs(x *index, c *Caller, op Operation, t ResourceType, name string) Verdict {
 	s := search{host: c.Host, operation: 1 << op}
-	s.visitAll(x, c, name)
+	s.visitAll(x, c, t, name)
 	switch {
 	case s.deny != nil:
 		return Verdict{Rule: "MatchingAcl", ACL: s.deny}
 	case s.allow != nil:
 		return Verdict{Allowed: true, Rule: "MatchingAcl", ACL: s.allow}
-	case a.AllowIfNoACL && x.patterns.find(name) == nil:
+	case a.AllowIfNoACL && !x.patterns[t].covers(name):
 		return Verdict{Allowed: true, Rule: "DefaultAllow"}
 	}
 	return Verdict{Rule: "DefaultDeny"}
@@ -204,14 +223,14 @@ func (a *Authorizer) ProbeAny(c Caller, op Operation, t ResourceType) bool {
 	if x == nil {
 		return false
 	}
-	for set := range x[t].of(&c) {
+	for set := range x.of(&c, t) {
 		for _, r := range set.sorted {
 			// A literal denial cannot cover a whole prefix.
 			s := search{host: c.Host, operation: 1 << op, onlyPrefixes: r.prefix}
 			if !r.allows || !s.applies(&r) {
 				continue
 			}
-			s.visitAll(&x[t], &c, r.name)
+			s.visitAll(x, &c, t, r.name)
 			if s.deny == nil {
 				return true
 			}

@@ -2,6 +2,7 @@ package acl
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -48,19 +49,35 @@ func randomBinding(r *rand.Rand, size int) Binding {
 	return b
 }
 
+// changedPrincipals is the argument of Update.
+func changedPrincipals(old, all []Binding) map[string][]Binding {
+	before, after := map[string][]Binding{}, map[string][]Binding{}
+	for _, b := range old {
+		before[b.Principal], after[b.Principal] = append(before[b.Principal], b), nil
+	}
+	for _, b := range all {
+		after[b.Principal] = append(after[b.Principal], b)
+	}
+	maps.DeleteFunc(after, func(principal string, own []Binding) bool { return slices.Equal(own, before[principal]) })
+	return after
+}
+
 // TestModel creates and deletes ACLs at random and compares decisions with naive.
 func TestModel(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for _, size := range []int{3, 30, 10_000} {
 		var all []Binding
+		both := [2]Authorizer{{AllowIfNoACL: true}, {}}
 		answers := map[bool]int{}
 		for round := range 4 + 600/size {
 			f := Filter{Type: Any, Name: new(randomBinding(r, size).Name), Pattern: pick(r, Any, Match, Literal), Operation: Any, Permission: pick(r, Any, Deny)}
+			old := slices.Clone(all)
 			for all = slices.DeleteFunc(all, func(b Binding) bool { return f.Matches(&b) }); len(all) < size; {
 				all = append(all, randomBinding(r, size))
 			}
-			a := &Authorizer{AllowIfNoACL: round%2 == 0}
-			a.Load(slices.Values(all))
+			both[0].Update(changedPrincipals(old, all))
+			both[1].Update(changedPrincipals(old, all))
+			a := &both[round%2]
 			for range 200 {
 				q := randomBinding(r, size)
 				c, op := Caller{Principal: q.Principal, Host: netip.MustParseAddr(pick(r, "10.0.0.1", "::1"))}, max(q.Operation, Read)
@@ -136,6 +153,28 @@ func tenThousand() (*Authorizer, []Binding) {
 	a := &Authorizer{SuperUsers: []string{"User:admin"}, Audit: func(Decision) {}}
 	a.Load(slices.Values(all))
 	return a, all
+}
+
+func TestUpdateKeepsTheRulesOfOtherPrincipals(t *testing.T) {
+	a, all := tenThousand()
+	rulesOf := func(b Binding) *rights { return a.index.Load().byPrincipal[b.Principal] }
+	kept := rulesOf(all[7])
+	a.Update(map[string][]Binding{all[8].Principal: nil})
+	if rulesOf(all[7]) != kept || rulesOf(all[8]) != nil {
+		t.Error("the update has built the rules of another principal again, or kept its own")
+	}
+}
+
+func TestUpdateOfOneGroupKeepsTheDenialsOfTheOthers(t *testing.T) {
+	var a Authorizer
+	denial := func(group, topic string) []Binding { return []Binding{{Topic, topic, Literal, group, "*", Read, Deny}} }
+	a.Update(map[string][]Binding{Everyone: {{Topic, "*", Literal, Everyone, "*", Read, Allow}}, "Group:a": denial("Group:a", "a"), "Group:b": denial("Group:b", "b")})
+	a.Update(map[string][]Binding{"Group:a": nil, "Group:c": denial("Group:c", "c")})
+	for topic, want := range map[string]bool{"a": true, "b": false, "c": false} {
+		if got := a.Probe(Caller{Principal: "User:x", Groups: UnknownGroups}, Read, Topic, topic); got != want {
+			t.Errorf("a user with unknown groups may read %s: %t", topic, got)
+		}
+	}
 }
 
 func TestDecisionAllocatesNothing(t *testing.T) {

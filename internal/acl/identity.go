@@ -62,8 +62,8 @@ func (a *Authorizer) Identify(c Caller) *Identity {
 
 func (x *index) applyingTo(c *Caller) (all []*Binding) {
 	s, seen := search{host: c.Host, operation: ^Operations(0)}, map[*Binding]bool{}
-	for t := range x {
-		for set := range x[t].of(c) {
+	for t := Topic; t <= User; t++ {
+		for set := range x.of(c, t) {
 			for _, r := range set.sorted {
 				if s.applies(&r) && !seen[r.binding] {
 					all, seen[r.binding] = append(all, r.binding), true

@@ -3,12 +3,13 @@ package acl
 import (
 	"cmp"
 	"iter"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 )
 
-// index holds the bindings by resource type. It is immutable.
+// index holds the bindings. It is immutable.
 //
 //  1. A hash map finds the rules of a principal. So the rules of others cost nothing.
 //  2. Those rules are sorted by name. The wildcard is the empty prefix.
@@ -16,20 +17,28 @@ import (
 //  4. A binary search finds the last rule that does not sort after a name. All rules
 //     that cover the name are on the chain that begins there. In a long list, a hash map
 //     finds that rule if it has the very name.
-//  5. A change of the ACLs builds a new index.
+//  5. A change makes a new index. It builds the rules of the changed principals again,
+//     from all their bindings, and shares those of the others.
 //
-// Rejected: changing the index in place. Readers would need a lock, and a wrong
+// Rejected: adding and removing single rules in place. Readers would need a lock, and a wrong
 // removal would silently drop other ACLs (CVE-2024-27309).
-type index [User + 1]typeIndex
+type index struct {
+	byPrincipal  map[string]*rights
+	byGroup      map[string]*rights
+	everyone     *rights
+	groupDenials *rights // of all groups
+	// patterns is empty without AllowIfNoACL.
+	patterns [User + 1]patterns
+}
 
-// typeIndex has the rules of one resource type.
-type typeIndex struct {
-	byPrincipal  map[string]rules
-	byGroup      map[string]rules
-	everyone     rules
-	groupDenials rules // of all groups
-	// patterns has one rule of each pattern, for AllowIfNoACL.
-	patterns rules
+// rights are the rules of one principal, by resource type. Nil has none.
+type rights [User + 1]rules
+
+func (r *rights) on(t ResourceType) rules {
+	if r == nil {
+		return rules{}
+	}
+	return r[t]
 }
 
 // rules are sorted and linked (steps 2 and 3).
@@ -48,61 +57,97 @@ type rule struct {
 	binding                 *Binding
 }
 
-func newIndex(bindings iter.Seq[Binding]) *index {
+// with returns an index in which some principals have other bindings.
+func (x *index) with(changed map[string][]Binding) *index {
+	next := *x
+	next.byPrincipal = make(map[string]*rights, len(changed))
+	if len(x.byPrincipal) > 0 {
+		next.byPrincipal = maps.Clone(x.byPrincipal)
+	}
+	groups := false
+	for principal, bindings := range changed {
+		delete(next.byPrincipal, principal)
+		if len(bindings) > 0 {
+			next.byPrincipal[principal] = newRights(bindings)
+		}
+		groups = groups || strings.HasPrefix(principal, GroupType)
+	}
+	next.everyone = next.byPrincipal[Everyone]
+	if groups {
+		next.findGroups()
+	}
+	return &next
+}
+
+func (x *index) findGroups() {
+	x.byGroup, x.groupDenials = map[string]*rights{}, new(rights)
+	var denials [User + 1][]rule
+	for principal, own := range x.byPrincipal {
+		group, ok := strings.CutPrefix(principal, GroupType)
+		if !ok {
+			continue
+		}
+		x.byGroup[group] = own
+		for t := range own {
+			for _, r := range own[t].sorted {
+				if !r.allows {
+					denials[t] = append(denials[t], r)
+				}
+			}
+		}
+	}
+	for t, all := range denials {
+		// The order of the map must not choose the binding that a verdict names.
+		slices.SortStableFunc(all, func(a, b rule) int { return strings.Compare(a.binding.Principal, b.binding.Principal) })
+		x.groupDenials[t] = link(all)
+	}
+}
+
+// updatePatterns takes the patterns of the changed principals in old out, and puts their new ones in.
+func (x *index) updatePatterns(old *index, changed map[string][]Binding) {
+	for t := Topic; t <= User; t++ {
+		var gone, added patterns
+		for principal := range changed {
+			gone.add(old.byPrincipal[principal].on(t))
+			added.add(x.byPrincipal[principal].on(t))
+		}
+		x.patterns[t] = old.patterns[t].replace(gone, added)
+	}
+}
+
+func newRights(bindings []Binding) *rights {
 	var byType [User + 1][]rule
-	for b := range bindings {
-		if b.Type >= Topic && b.Type <= User {
-			byType[b.Type] = append(byType[b.Type], newRule(&b))
+	for i := range bindings {
+		if b := &bindings[i]; b.Type >= Topic && b.Type <= User {
+			byType[b.Type] = append(byType[b.Type], newRule(b))
 		}
 	}
-	x := new(index)
+	own := new(rights)
 	for t, all := range byType {
-		x[t] = newTypeIndex(all)
+		own[t] = link(all)
 	}
-	return x
+	return own
 }
 
-func newTypeIndex(all []rule) (x typeIndex) {
-	slices.SortFunc(all, comparePatterns)
-	byPrincipal := map[string][]rule{}
-	var groupDenials []rule
-	for _, r := range all {
-		byPrincipal[r.binding.Principal] = append(byPrincipal[r.binding.Principal], r)
-		if _, ok := r.binding.Group(); ok && !r.allows {
-			groupDenials = append(groupDenials, r)
-		}
-	}
-	x.byPrincipal, x.byGroup = make(map[string]rules, len(byPrincipal)), map[string]rules{}
-	for principal, own := range byPrincipal {
-		x.byPrincipal[principal] = link(own)
-		if group, ok := own[0].binding.Group(); ok {
-			x.byGroup[group] = x.byPrincipal[principal]
-		}
-	}
-	x.everyone, x.groupDenials = x.byPrincipal[Everyone], link(groupDenials)
-	x.patterns = link(slices.CompactFunc(all, func(a, b rule) bool { return comparePatterns(a, b) == 0 }))
-	return x
-}
-
-// of returns the rules that apply to a caller.
-func (x *typeIndex) of(c *Caller) iter.Seq[rules] {
+// of returns the rules for a type of resource that apply to a caller.
+func (x *index) of(c *Caller, t ResourceType) iter.Seq[rules] {
 	return func(yield func(rules) bool) {
-		if yield(x.byPrincipal[c.Principal]) && yield(x.everyone) && c.Groups != "" {
-			x.ofGroups(c.Groups, yield)
+		if yield(x.byPrincipal[c.Principal].on(t)) && yield(x.everyone.on(t)) && c.Groups != "" {
+			x.ofGroups(c.Groups, t, yield)
 		}
 	}
 }
 
 // ofGroups includes Group:*, which is whoever is in some group.
-func (x *typeIndex) ofGroups(groups Groups, yield func(rules) bool) {
-	if groups.Incomplete() && !yield(x.groupDenials) {
+func (x *index) ofGroups(groups Groups, t ResourceType, yield func(rules) bool) {
+	if groups.Incomplete() && !yield(x.groupDenials.on(t)) {
 		return
 	}
-	if groups != UnknownGroups && !yield(x.byGroup[Wildcard]) {
+	if groups != UnknownGroups && !yield(x.byGroup[Wildcard].on(t)) {
 		return
 	}
 	for name := range groups.Names() {
-		if !yield(x.byGroup[name]) {
+		if !yield(x.byGroup[name].on(t)) {
 			return
 		}
 	}
@@ -126,10 +171,12 @@ func newRule(b *Binding) rule {
 	return r
 }
 
-// link is step 3.
+// link is steps 2 and 3. It changes the list.
 func link(sorted []rule) rules {
-	for i := 1; i < len(sorted); i++ {
-		sorted[i].next = sorted[i-1].covering(sorted[i].name)
+	slices.SortStableFunc(sorted, comparePatterns)
+	var previous *rule
+	for i := range sorted {
+		sorted[i].next, previous = previous.covering(sorted[i].name), &sorted[i]
 	}
 	list := rules{sorted: sorted}
 	if len(sorted) > 16 {
@@ -178,8 +225,8 @@ type search struct {
 	allow, deny  *Binding
 }
 
-func (s *search) visitAll(x *typeIndex, c *Caller, name string) {
-	for set := range x.of(c) {
+func (s *search) visitAll(x *index, c *Caller, t ResourceType, name string) {
+	for set := range x.of(c, t) {
 		s.visit(set, name)
 	}
 }

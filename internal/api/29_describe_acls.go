@@ -25,7 +25,7 @@ func (h *Handler) describeAcls(_ context.Context, r *Request, req *kmsg.Describe
 	}
 	resp := &kmsg.DescribeACLsResponse{ErrorMessage: new(string)}
 	places := map[acl.Binding]int{} // of the patterns in resp
-	for record := range h.Controller.Image().ACLs() {
+	for record := range security.Candidates(h.Controller.Image(), filter) {
 		b := security.Binding(record)
 		if !filter.Matches(&b) {
 			continue

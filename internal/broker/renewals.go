@@ -47,10 +47,8 @@ func (n *Node) checkOwnRights() error {
 	if !ok || n.security.Authorizer.Probe(acl.Caller{Principal: principal}, acl.ClusterAction, acl.Cluster, acl.ClusterName) {
 		return nil
 	}
-	for binding := range n.controller.Image().ACLs() {
-		if binding.Principal == principal {
-			return nil // its right may depend on the host
-		}
+	for range n.controller.Image().ACLsOf(principal) {
+		return nil // its right may depend on the host
 	}
 	return errors.New("this node gives its own certificate no rights: correct super.users or ssl.principal.mapping.rules")
 }

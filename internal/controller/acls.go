@@ -20,8 +20,12 @@ func (c *Controller) CreateACLs(ctx context.Context, req *kmsg.CreateACLsRequest
 }
 
 func createACLs(v *view, req *kmsg.CreateACLsRequest) (out outcome[kmsg.Response], err error) {
+	principals := make([]acl.Filter, len(req.Creations))
+	for i := range principals {
+		principals[i].Principal = &req.Creations[i].Principal
+	}
 	exists := map[acl.Binding]bool{}
-	for record := range v.img.ACLs() {
+	for record := range security.Candidates(v.img, principals...) {
 		exists[security.Binding(record)] = true
 	}
 	resp := &kmsg.CreateACLsResponse{Results: make([]kmsg.CreateACLsResponseResult, len(req.Creations))}
@@ -87,7 +91,7 @@ func deleteACLs(v *view, req *kmsg.DeleteACLsRequest) (out outcome[kmsg.Response
 		}
 	}
 	matched, compared := 0, 0
-	for record := range v.img.ACLs() {
+	for record := range security.Candidates(v.img, filters...) {
 		b, before := security.Binding(record), matched
 		for i := range filters {
 			if result := &resp.Results[i]; filters[i].Matches(&b) && result.ErrorCode == 0 {

@@ -86,6 +86,7 @@ type editor struct {
 	scram       mapEdit[string, *UserScramCredentialRecord]
 	tokens      mapEdit[string, *DelegationTokenRecord]
 	acls        mapEdit[string, *AccessControlEntryRecord]
+	principals  mapEdit[string, aclsByID]
 
 	touched touched
 	// open holds the topics whose partitions are being edited, by id.
@@ -107,7 +108,7 @@ func newEditor(img *Image) *editor {
 		topics: img.topics.edit(), topicNames: img.topicNames.edit(), brokers: img.brokers.edit(),
 		controllers: img.controllers.edit(), configs: img.configs.edit(), features: img.features.edit(),
 		quotas: img.quotas.edit(), scram: img.scram.edit(), tokens: img.tokens.edit(), acls: img.acls.edit(),
-		open: map[UUID]*topicEdit{}, ownedConfigs: map[string]bool{}, ownedQuotas: map[string]bool{},
+		principals: img.principals.edit(), open: map[UUID]*topicEdit{}, ownedConfigs: map[string]bool{}, ownedQuotas: map[string]bool{},
 	}
 }
 
@@ -118,7 +119,7 @@ func (e *editor) freeze() *Image {
 	n.brokers, n.controllers = e.brokers.freeze(), e.controllers.freeze()
 	n.configs, n.features = e.configs.freeze(), e.features.freeze()
 	n.quotas, n.scram = e.quotas.freeze(), e.scram.freeze()
-	n.tokens, n.acls = e.tokens.freeze(), e.acls.freeze()
+	n.tokens, n.acls, n.principals = e.tokens.freeze(), e.acls.freeze(), e.principals.freeze()
 	return n
 }
 

@@ -1,7 +1,5 @@
 package metadata
 
-import "strconv"
-
 func (e *editor) foldCluster(m Message) error {
 	switch m := m.(type) {
 	case *RegisterBrokerRecord:
@@ -70,34 +68,6 @@ func (m *BrokerRegistrationChangeRecord) change(b *Broker) error {
 	}
 	if m.CordonedLogDirs != nil {
 		b.CordonedLogDirs = sortedIDs(m.CordonedLogDirs)
-	}
-	return nil
-}
-
-// scramKey returns the key of a credential. The credentials of a user are
-// adjacent.
-func scramKey(user string, mechanism int8) string {
-	return user + "\x00" + strconv.Itoa(int(mechanism))
-}
-
-func (e *editor) foldSecurity(m Message) error {
-	e.touched.security = true
-	switch m := m.(type) {
-	case *AccessControlEntryRecord:
-		e.acls.set(idKey(m.ID), m)
-	case *RemoveAccessControlEntryRecord:
-		if _, ok := e.acls.get(idKey(m.ID)); !ok {
-			return inconsistent("no ACL of that id")
-		}
-		e.acls.remove(idKey(m.ID))
-	case *UserScramCredentialRecord:
-		e.scram.set(scramKey(m.Name, m.Mechanism), m)
-	case *RemoveUserScramCredentialRecord:
-		e.scram.remove(scramKey(m.Name, m.Mechanism))
-	case *DelegationTokenRecord:
-		e.tokens.set(m.TokenID, m)
-	case *RemoveDelegationTokenRecord:
-		e.tokens.remove(m.TokenID)
 	}
 	return nil
 }

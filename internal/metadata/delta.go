@@ -184,20 +184,9 @@ func compareTopics(old, next *Topic) (d TopicDelta, changed bool) {
 	return d, old == nil || next == nil || len(d.Partitions) > 0
 }
 
-// differ compares maps of records. Unchanged maps share the same tree.
-func differ[V any](a, b Map[string, V]) bool {
-	if a.tree == b.tree {
-		return false
-	}
-	if a.Len() != b.Len() {
-		return true
-	}
-	for key, v := range a.All() {
-		if w, ok := b.Get(key); !ok || !reflect.DeepEqual(v, w) {
-			return true
-		}
-	}
-	return false
+// differ compares maps of records.
+func differ[V any](a, b Map[string, *V]) bool {
+	return a.Len() != b.Len() || len(a.differingKeys(b, func(v, w *V) bool { return v == w || reflect.DeepEqual(v, w) })) > 0
 }
 
 // unique sorts a list and removes duplicates.

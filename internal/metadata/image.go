@@ -20,10 +20,8 @@ type Image struct {
 	controllers Map[int32, *RegisterControllerRecord]
 	configs     Map[string, *resource] // by ConfigResource.key
 	features    Map[string, int16]
-	quotas      Map[string, *ClientQuota]               // by quotaKey
-	scram       Map[string, *UserScramCredentialRecord] // by scramKey
-	tokens      Map[string, *DelegationTokenRecord]
-	acls        Map[string, *AccessControlEntryRecord] // by idKey
+	quotas      Map[string, *ClientQuota] // by quotaKey
+	Access
 
 	partitions int
 	counts     []ReplicaCounts // by broker id
@@ -86,34 +84,6 @@ func (img *Image) Controller(id int32) *RegisterControllerRecord {
 	c, _ := img.controllers.Get(id)
 	return c
 }
-
-// ACLs iterates over the ACLs, by ascending id.
-func (img *Image) ACLs() iter.Seq[*AccessControlEntryRecord] { return values(img.acls) }
-
-// ACL returns the ACL with an id, nil if there is none.
-func (img *Image) ACL(id UUID) *AccessControlEntryRecord {
-	a, _ := img.acls.Get(idKey(id))
-	return a
-}
-
-// DelegationTokens iterates over the delegation tokens, by ascending id.
-func (img *Image) DelegationTokens() iter.Seq[*DelegationTokenRecord] { return values(img.tokens) }
-
-// DelegationToken returns the token with an id, nil if there is none.
-func (img *Image) DelegationToken(id string) *DelegationTokenRecord {
-	t, _ := img.tokens.Get(id)
-	return t
-}
-
-// SCRAMCredential returns a credential of a user, nil if there is none.
-func (img *Image) SCRAMCredential(user string, mechanism int8) *UserScramCredentialRecord {
-	c, _ := img.scram.Get(scramKey(user, mechanism))
-	return c
-}
-
-// SCRAMCredentials iterates over the SCRAM credentials, by user, then
-// mechanism.
-func (img *Image) SCRAMCredentials() iter.Seq[*UserScramCredentialRecord] { return values(img.scram) }
 
 // ClientQuotas iterates over the client quotas, one per entity, in the order of
 // an internal key.

@@ -67,6 +67,9 @@ func (m Map[K, V]) From(from K) iter.Seq2[K, V] {
 // differingKeys returns the keys that only one map has, or whose values are not equal,
 // ascending. It walks both maps side by side, which is faster than a search for each key.
 func (m Map[K, V]) differingKeys(other Map[K, V], equal func(a, b V) bool) (keys []K) {
+	if m.tree == other.tree {
+		return nil
+	}
 	a, b := m.iterator(), other.iterator()
 	for inA, inB := a.First(), b.First(); inA || inB; {
 		switch {

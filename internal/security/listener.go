@@ -363,7 +363,7 @@ func (l *Listener) ownClient(s *state, key string) (c *Client, err error) {
 	s.nodes = &nodeUser{node: l.node, mechanism: m, name: options["username"], password: options["password"]}
 	c.SASL = s.nodes
 	if l.config.Controller {
-		s.early.add(m.derive(options["username"], options["password"], []byte(randomText()), MinIterations))
+		s.early, err = onlyUser(m.derive(options["username"], options["password"], []byte(randomText()), MinIterations))
 	}
-	return c, nil
+	return c, err
 }

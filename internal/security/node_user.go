@@ -136,9 +136,7 @@ func (u *nodeUser) find(m SCRAM, name string) *Credential {
 // stored returns the user's credential in the metadata, or nil.
 func (u *nodeUser) stored() *Credential {
 	if all := u.node.users.Load(); all != nil {
-		if a, ok := all.accounts[accountKey{mechanism: u.mechanism, name: u.name}]; ok {
-			return a.credential()
-		}
+		return all.SCRAMCredential(u.name, int8(u.mechanism))
 	}
 	return nil
 }

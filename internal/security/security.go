@@ -8,6 +8,7 @@
 //	TLS      tls.go renewal.go findings.go stores.go jks.go pkcs8.go pkcs12*.go names.go authority.go
 //	SASL     jaas.go plain.go scram.go users.go node_user.go incarnation.go oauth.go jwks.go
 //	GSSAPI   kerberos.go kerberos_names.go
+//	ACLs     bindings.go
 //	configs  settings.go secrets.go
 //	HTTP     http.go
 //	people   sso.go sso_people.go sso_bearer.go sso_userinfo.go sso_findings.go groups.go proxy.go
@@ -15,6 +16,7 @@
 package security
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -171,26 +173,18 @@ func (n *Node) Listeners() []*Listener {
 
 // Publish puts the ACLs, SCRAM users and delegation tokens of an Image in force.
 // The first call must wait until the node has caught up: a replay passes through
-// rights that were revoked long ago.
+// rights that were revoked long ago. Only one goroutine at a time may call Publish.
 func (n *Node) Publish(img *metadata.Image) {
-	n.users.Store(newUsers(img, n.static.Security.TokenKey, n.unreadGroups()))
+	old := n.users.Swap(newUsers(img, n.static.Security.TokenKey, n.unreadGroups()))
 	if n.Authorizer == nil {
 		return
 	}
-	n.Authorizer.Load(func(yield func(acl.Binding) bool) {
-		for record := range img.ACLs() {
-			if !yield(Binding(record)) {
-				return
-			}
-		}
-	})
-}
-
-// Binding returns the ACL of a metadata record.
-func Binding(r *metadata.AccessControlEntryRecord) acl.Binding {
-	return acl.Binding{
-		Type: acl.ResourceType(r.ResourceType), Name: r.ResourceName, Pattern: acl.PatternType(r.PatternType),
-		Principal: r.Principal, Host: r.Host, Operation: acl.Operation(r.Operation), Permission: acl.Permission(r.PermissionType),
+	changed := map[string][]acl.Binding{}
+	for _, principal := range img.ChangedPrincipals(&cmp.Or(old, new(users)).Access) {
+		changed[principal] = Bindings(img.ACLsOf(principal))
+	}
+	if len(changed) > 0 || old == nil {
+		n.Authorizer.Update(changed)
 	}
 }
 

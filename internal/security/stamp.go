@@ -7,8 +7,8 @@ func (n *Node) Stamp(user string) string {
 	var keys []byte
 	if scram := n.users.Load(); scram != nil {
 		for _, m := range []SCRAM{scram256, scram512} {
-			if a, ok := scram.accounts[accountKey{mechanism: m, name: user}]; ok {
-				keys = append(keys, a.credential().StoredKey...)
+			if c := scram.SCRAMCredential(user, int8(m)); c != nil {
+				keys = append(keys, c.StoredKey...)
 			}
 		}
 	}

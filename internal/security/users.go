@@ -2,7 +2,6 @@ package security
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/hmac"
 	"encoding/base64"
 	"errors"
@@ -21,18 +20,18 @@ import (
 // users are the SCRAM users and delegation tokens of one Image. They do not change
 // after Publish. The zero value has none.
 type users struct {
-	accounts map[accountKey]account
+	metadata.Access
+	tokens map[tokenLogin]token
 	// models are the first credential of each mechanism. Decoys look like them.
 	models [scram512 + 1]*Credential
 }
 
-type accountKey struct {
+type tokenLogin struct {
 	mechanism SCRAM
-	name      string
-	token     bool
+	id        string
 }
 
-type account struct {
+type token struct {
 	who        *Identity
 	credential func() *Credential
 }
@@ -40,9 +39,11 @@ type account struct {
 // newUsers gives tokenGroups to the delegation tokens of users without a password.
 // Those may be in groups, and could otherwise escape a denial by a token.
 func newUsers(img *metadata.Image, tokenKey config.Secret, tokenGroups acl.Groups) *users {
-	u := &users{accounts: map[accountKey]account{}}
+	u := &users{Access: img.Access, tokens: map[tokenLogin]token{}}
 	for c := range img.SCRAMCredentials() {
-		u.add(c)
+		if m := SCRAM(c.Mechanism); m.Valid() && u.models[m] == nil {
+			u.models[m] = c
+		}
 	}
 	if tokenKey == "" {
 		return u
@@ -53,12 +54,21 @@ func newUsers(img *metadata.Image, tokenKey config.Secret, tokenGroups acl.Group
 			who.Groups = tokenGroups
 		}
 		for _, m := range []SCRAM{scram256, scram512} {
-			u.accounts[accountKey{m, t.TokenID, true}] = account{who, sync.OnceValue(func() *Credential {
+			u.tokens[tokenLogin{m, t.TokenID}] = token{who, sync.OnceValue(func() *Credential {
 				return m.derive(t.TokenID, base64.StdEncoding.EncodeToString(TokenHMAC(tokenKey, t.TokenID)), []byte(randomText()), MinIterations)
 			})}
 		}
 	}
 	return u
+}
+
+// onlyUser returns the users of a cluster that has one credential.
+func onlyUser(c *Credential) (*users, error) {
+	img, _, err := metadata.Empty().Apply([]metadata.Message{c}, 0, 0)
+	if err != nil {
+		return nil, err
+	}
+	return newUsers(img, "", ""), nil
 }
 
 // Passwords counts the SCRAM credentials of a user.
@@ -75,24 +85,15 @@ func Passwords(img *metadata.Image, user string) (n int) {
 // base64 form is the SCRAM password.
 func TokenHMAC(key config.Secret, id string) []byte { return scram512.mac([]byte(key), id) }
 
-func (u *users) add(c *Credential) {
-	m := SCRAM(c.Mechanism)
-	if !m.Valid() {
-		return
-	}
-	if u.accounts == nil {
-		u.accounts = map[accountKey]account{}
-	}
-	u.accounts[accountKey{m, c.Name, false}] = account{&Identity{Principal: userType + c.Name}, func() *Credential { return c }}
-	u.models[m] = cmp.Or(u.models[m], c)
-}
-
 // find returns a credential and its owner, or a decoy and nil. Both cases do the
 // same work.
-func (u *users) find(m SCRAM, name string, token bool) (*Credential, *Identity) {
-	decoy := u.decoy(m, name)
-	if a, ok := u.accounts[accountKey{m, name, token}]; ok {
-		return a.credential(), a.who
+func (u *users) find(m SCRAM, name string, byToken bool) (*Credential, *Identity) {
+	decoy, who := u.decoy(m, name), &Identity{Principal: userType + name}
+	if t, ok := u.tokens[tokenLogin{m, name}]; ok && byToken {
+		return t.credential(), t.who
+	}
+	if c := u.SCRAMCredential(name, int8(m)); c != nil && !byToken {
+		return c, who
 	}
 	return decoy, nil
 }
