@@ -65,5 +65,14 @@ func (n *Node) CreateSchemasTopic(ctx context.Context, t kmsg.CreateTopicsReques
 	return n.handler.CreateReplicated(ctx, t, n.Config().Offsets)
 }
 
+// LedSchemas returns the high watermark of the registry's topic, if this node leads it.
+func (n *Node) LedSchemas() (end int64, leads bool) {
+	p, err := n.replicas.Partition(config.SchemasTopic, 0)
+	if err != nil || p.Leader() != n.static.NodeID {
+		return 0, false
+	}
+	return p.HighWatermark(), true
+}
+
 // Quotas returns the quotas of clients, which the registry applies to its users.
 func (n *Node) Quotas() *quota.Manager { return n.quotas }

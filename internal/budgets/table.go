@@ -42,6 +42,7 @@ const (
 	BucketIndexes
 	WriteBuffer
 	Activity
+	ParsedSchemas
 	// Memory is last, because it sums up the others.
 	Memory
 
@@ -265,6 +266,11 @@ var table = [Count]Row{
 		Name: "activity", Unit: Bytes, Key: memoryMax, share: new(config.MemoryActivity), kind: cache,
 		What:    "the list of clients, and the latest events of groups, topics and transactional ids",
 		AtLimit: "the user and address with the most entries lose their oldest",
+	},
+	ParsedSchemas: {
+		Name: "parsed_schemas", Unit: Bytes, Key: memoryMax, share: new(config.MemoryParsedSchemas), kind: cache,
+		What:    "the schemas that the registry keeps parsed, at 48 times their text",
+		AtLimit: "some are dropped, and parsed again when they are needed",
 	},
 	Memory: {
 		Name: "memory", Unit: Bytes, Key: memoryMax,

@@ -70,6 +70,9 @@ func schemaCopyNotices(c *sites.SchemaCopy) (notices []string) {
 		notices = append(notices, "to free an id or a version that this cluster uses, run 'ottla schema delete', and then again with --permanent. "+
 			"Records with that schema can then no longer be decoded")
 	}
+	for _, version := range c.Unparsed {
+		notices = append(notices, "Ottla cannot parse "+version+". The registry will serve its text, but cannot compare it or decode its records")
+	}
 	for _, subject := range slices.Sorted(maps.Keys(c.Levels))[:min(len(c.Levels), mirror.MaxLines)] {
 		notices = append(notices, fmt.Sprintf("%s gets the compatibility level %s", cmp.Or(subject, "the registry"), c.Levels[subject]))
 	}

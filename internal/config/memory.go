@@ -30,6 +30,7 @@ const (
 	MemoryHTTP
 	MemoryWriteBuffer
 	MemoryActivity
+	MemoryParsedSchemas
 
 	// MemoryShares is their number.
 	MemoryShares
@@ -73,6 +74,8 @@ var memoryShares = [MemoryShares]struct {
 	MemoryWriteBuffer:   {16, 0, 128, 128},
 	// 32 MiB hold about 6,000 clients of one topic each, and 20,000 events.
 	MemoryActivity: {2, 4, 32, 32},
+	// 192 MiB hold 4 MiB of text.
+	MemoryParsedSchemas: {24, 16, 192, 192},
 }
 
 // Of returns the bytes of the share, for a value of ottla.memory.max.

@@ -102,6 +102,9 @@ var (
 	JournalKept = Define(OfNode, "journal_kept",
 		"A journal contains records that may be missing from their partitions.",
 		"Print the journal with `ottla storage dump`, produce the missing records again, and move the file away.")
+	SchemasUnparsed = Define(OfNode, "schemas_unparsed",
+		"The schema registry stores versions that it cannot parse, usually from another registry. It serves their text, but cannot compare them or decode their records.",
+		"The log of the leader of `_schemas` has the reasons. When no producer uses such a version any more, delete it with `ottla schema delete`, which keeps its id readable.")
 	AcceptFailing = Define(OfNode, "accept_failing",
 		"A listener cannot accept connections.",
 		"Raise the limit of open files, or lower `max.connections`.")
@@ -326,6 +329,9 @@ var (
 
 // The findings of the active controller.
 var (
+	RackDown = Define(OfController, "rack_down",
+		"All brokers of a rack are down, while another rack works. A rack needs two brokers for this finding.",
+		"Check the power and the network of that rack before you drain its brokers.")
 	BrokerDiskSlow = Define(OfController, "broker_disk_slow",
 		"A broker's disk is far slower than the disks of the other brokers.",
 		"Check the volume, or replace the disk.")

@@ -16,6 +16,7 @@ import (
 	"ottla/internal/acl"
 	"ottla/internal/broker"
 	"ottla/internal/client"
+	"ottla/internal/health"
 	"ottla/internal/quota"
 	"ottla/internal/schemaregistry"
 	"ottla/internal/security"
@@ -25,7 +26,8 @@ import (
 // listener has one too, for the validation of records.
 func newRegistry(node *broker.Node, env broker.Env, readOnly bool) *schemaregistry.Registry {
 	registry := schemaregistry.New(schemaregistry.Options{
-		Client: func() []kgo.Opt { return ownOptions(node) },
+		Client:    func() []kgo.Opt { return ownOptions(node) },
+		MemoryMax: node.Config().Ottla.MemoryMax,
 		Authorize: func(r *http.Request, access schemaregistry.Access, subject string) bool {
 			caller, ok := r.Context().Value(callerKey{}).(acl.Caller)
 			return ok && allowsSubject(node.Security().Authorizer, caller, access, subject)
@@ -40,6 +42,9 @@ func newRegistry(node *broker.Node, env broker.Env, readOnly bool) *schemaregist
 	})
 	node.UseSchemaRegistry(registry)
 	node.Budgets().Watch(registry.Budgets)
+	if Serves(node.Config(), Registry) {
+		registry.Watch(node.LedSchemas, func(found []health.Finding) { node.SetWarnings("schemas", found) })
+	}
 	return registry
 }
 

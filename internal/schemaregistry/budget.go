@@ -13,7 +13,7 @@ func (r *Registry) Budgets(u *budgets.Uses) {
 	if s := r.store.last(); s != nil {
 		use.Used, use.Users = int64(s.size), s.tally
 	}
-	u[budgets.Schemas] = use
+	u[budgets.Schemas], u[budgets.ParsedSchemas] = use, r.parser.use()
 }
 
 // tally names the largest prefix of subjects, since that is what a team has. It takes a longer

@@ -101,6 +101,9 @@ func testCompatibility(c *call, s *state) (reply compatibilityReply, err error) 
 	if err != nil {
 		return reply, err
 	}
+	if n.invalid != nil {
+		return reply, n.invalid
+	}
 	previous := s.newest(c.subject, liveOnly)
 	n.inherit(previous)
 	versions := c.predecessors(s, n)

@@ -58,6 +58,45 @@ func (d document) into(v any) error {
 	return json.Unmarshal([]byte(d), v)
 }
 
+// means reports whether two metadata or two rule sets are the same to a client. Clients differ in
+// which empty members they write, and in the order of sets.
+func (d document) means(other document) bool {
+	return d == other || bytes.Equal(encode(essence("", d.members())), encode(essence("", other.members())))
+}
+
+// essence changes the value of a member to one spelling, which is nil for an empty one.
+func essence(name string, value any) any {
+	switch v := value.(type) {
+	case map[string]any:
+		for key, member := range v {
+			if name == "tags" { // its keys are paths
+				v[key] = essence(name, member)
+			} else if name != "properties" && name != "params" { // these are the user's own
+				v[key] = essence(key, member)
+			}
+		}
+		maps.DeleteFunc(v, func(_ string, member any) bool { return member == nil })
+		if len(v) == 0 {
+			return nil
+		}
+	case []any:
+		for i := range v {
+			v[i] = essence("item", v[i])
+		}
+		if name == "tags" || name == "sensitive" {
+			slices.SortFunc(v, func(a, b any) int { return bytes.Compare(encode(a), encode(b)) })
+		}
+		if len(v) == 0 {
+			return nil
+		}
+	case bool:
+		if name == "disabled" && !v {
+			return nil
+		}
+	}
+	return value
+}
+
 // with sets the members of other.
 func (d document) with(other document) document {
 	if d == "" || other == "" {

@@ -37,6 +37,12 @@ func Endpoints() (patterns []string) {
 	return patterns
 }
 
+// CacheAtMost limits the memory of parsed schemas.
+func (r *Registry) CacheAtMost(bytes int64) *Registry {
+	r.parser.limit = bytes
+	return r
+}
+
 // Limit sets the capacity and a storage quota. Each user owns the subjects that it may register in.
 func (r *Registry) Limit(capacity int, storage float64) *Registry {
 	r.capacity = capacity

@@ -7,30 +7,31 @@ import (
 	"slices"
 	"sync"
 
+	"ottla/internal/budgets"
 	"ottla/internal/schemaregistry/format"
 )
 
-// maxParsedBytes limits the text of the cached schemas. A parsed schema takes some
-// tens of times its text.
-const maxParsedBytes = format.MaxBytes
+// parsedPerByte estimates the memory of a parsed schema from the length of its text.
+const parsedPerByte = 48
 
 // parser parses schemas on demand, and caches the stored ones. Loading the log
 // parses none.
 type parser struct {
 	slots semaphore // bounds the memory and processors of parsing and comparing
+	limit int64     // of bytes; one schema always fits
 
 	mu    sync.Mutex
 	cache map[*version]parsed
-	bytes int
+	bytes int64
 }
 
 type parsed struct {
 	format.Schema
-	bytes int // of the text with all references
+	bytes int64 // of memory, with all references
 }
 
-func newParser() *parser {
-	return &parser{slots: make(semaphore, 2), cache: map[*version]parsed{}}
+func newParser(limit int64) *parser {
+	return &parser{slots: make(semaphore, 2), limit: limit, cache: map[*version]parsed{}}
 }
 
 // parse parses content for a subject, whose context its references share.
@@ -51,7 +52,7 @@ func (p *parser) parse(ctx context.Context, s *state, subject string, c content)
 	if err != nil && ctx.Err() == nil {
 		err = invalidSchema.errorf("Invalid schema: %.1000v", err)
 	}
-	return parsed{schema, bytes}, err
+	return parsed{schema, parsedPerByte * int64(bytes)}, err
 }
 
 func (c content) source(subject string) format.Source {
@@ -85,10 +86,11 @@ func (p *parser) stored(ctx context.Context, s *state, v *version) (format.Schem
 	if err != nil {
 		return nil, err
 	}
+	v.parses.Store(true)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for victim, old := range p.cache { // a random one goes
-		if p.bytes+schema.bytes <= maxParsedBytes {
+		if p.bytes+schema.bytes <= p.limit {
 			break
 		}
 		p.bytes -= old.bytes
@@ -97,6 +99,12 @@ func (p *parser) stored(ctx context.Context, s *state, v *version) (format.Schem
 	p.bytes += schema.bytes - p.cache[v].bytes
 	p.cache[v] = schema
 	return schema.Schema, nil
+}
+
+func (p *parser) use() budgets.Use {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return budgets.Use{Used: p.bytes, Limit: p.limit}
 }
 
 // compare is format.Compare within the limit on concurrent work.

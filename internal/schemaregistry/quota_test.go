@@ -52,3 +52,18 @@ func TestFullRegistryHasRoomForOtherTeams(t *testing.T) {
 	expect(t, r, sized("com.delta", 1), "The registry holds more")
 	budgettest.Want(t, budgettest.Monitor(r.Budgets), budgets.Schemas, health.StateProblem, `"com.alpha"`)
 }
+
+func TestParsedSchemasStayWithinTheirBudget(t *testing.T) {
+	const limit = 200_000
+	r := open(t, time.Now, kgo.SeedBrokers(ottlatest.Start(t).Addr())).BePatient().CacheAtMost(limit)
+	for i := range 20 {
+		expect(t, r, fmt.Sprintf("POST /subjects/s%d/versions `{\"type\":\"enum\",\"name\":\"E%[1]d\",\"symbols\":[\"A\"]}`", i), "200 ")
+		expect(t, r, fmt.Sprintf("GET /subjects/s%d/versions/1?format=resolved", i), "200 ")
+	}
+	budgettest.Want(t, budgettest.Monitor(r.Budgets), budgets.ParsedSchemas, health.StateOK, "")
+	var uses budgets.Uses
+	r.Budgets(&uses)
+	if uses[budgets.ParsedSchemas].Used > limit {
+		t.Errorf("the cache has %d bytes", uses[budgets.ParsedSchemas].Used)
+	}
+}

@@ -24,7 +24,9 @@ type schemaRequest struct {
 // candidate is the schema of a request in the form that would be stored.
 type candidate struct {
 	content
+	// parsed is nil if invalid is set. Such a text may still be stored, by another registry.
 	parsed   format.Schema
+	invalid  error
 	settings settings // of the subject, with the parameter normalize
 }
 
@@ -54,7 +56,8 @@ func (c *call) candidate(s *state, sent content) (*candidate, error) {
 	}
 	schema, err := c.parser.sent(c.ctx, s, c.subject, n.content)
 	if err != nil {
-		return nil, c.conceal(s, c.subject, n.content, err)
+		n.invalid = c.conceal(s, c.subject, n.content, err)
+		return n, c.ctx.Err()
 	}
 	n.parsed, n.Schema = schema, schema.Text()
 	if n.settings.Normalize {
@@ -109,6 +112,9 @@ func (c *call) existing(s *state, n *candidate, wanted func(*version) bool) (*ve
 		if v.Schema == n.Schema {
 			return v, nil
 		}
+		if n.invalid != nil {
+			continue
+		}
 		f := c.parser.fingerprints(c.ctx, s, v)
 		normalize := n.settings.Normalize || f.sorted
 		if f.exact.matches(own().exact, normalize) {
@@ -131,8 +137,10 @@ func (c content) sortedReferences() []format.Reference {
 	return slices.SortedStableFunc(slices.Values(c.References), func(a, b format.Reference) int { return cmp.Compare(a.Name, b.Name) })
 }
 
+// sameContract tells an empty document from an absent one: the empty one ends what a version would inherit.
 func (c content) sameContract(other content) bool {
-	return c.Metadata == other.Metadata && c.RuleSet == other.RuleSet
+	same := func(a, b document) bool { return (a == "") == (b == "") && a.means(b) }
+	return same(c.Metadata, other.Metadata) && same(c.RuleSet, other.RuleSet)
 }
 
 // lookup finds the version that has a schema. Metadata and rules count only as far
@@ -153,11 +161,11 @@ func lookup(c *call, s *state) (schemaReply, error) {
 	sent := n.content
 	n.inherit(nil)
 	v, err := c.existing(s, n, func(v *version) bool {
-		return show.has(v) && (sent.Metadata == "" || v.Metadata == sent.Metadata || v.Metadata == n.Metadata) &&
-			(sent.RuleSet == "" || v.RuleSet == sent.RuleSet || v.RuleSet == n.RuleSet)
+		return show.has(v) && (sent.Metadata == "" || v.Metadata.means(sent.Metadata) || v.Metadata.means(n.Metadata)) &&
+			(sent.RuleSet == "" || v.RuleSet.means(sent.RuleSet) || v.RuleSet.means(n.RuleSet))
 	})
 	if v == nil {
-		return schemaReply{}, cmp.Or[error](err, errSchemaNotFound)
+		return schemaReply{}, cmp.Or[error](err, n.invalid, errSchemaNotFound)
 	}
 	return c.render(s, v)
 }
@@ -218,6 +226,9 @@ func (c *call) register(s *state, request schemaRequest) ([]entry, any, error) {
 }
 
 func (c *call) newVersion(s *state, n *candidate, request schemaRequest, importing bool) (*version, error) {
+	if n.invalid != nil && (!importing || !c.flag("unparsed")) {
+		return nil, n.invalid
+	}
 	if err := cmp.Or(s.checkWritable(c.subject), c.checkSpace(s)); err != nil {
 		return nil, err
 	}
@@ -276,7 +287,7 @@ func (c *call) importAs(s *state, n *candidate, v *version, request schemaReques
 		if contextOf(old.Subject) != contextOf(c.subject) {
 			continue
 		}
-		if c.parser.fingerprints(c.ctx, s, old).java.canonical == newFingerprints(n.parsed).java.canonical {
+		if n.invalid == nil && c.parser.fingerprints(c.ctx, s, old).java.canonical == newFingerprints(n.parsed).java.canonical {
 			v.Schema, v.GUID = old.Schema, old.GUID
 		}
 		if !old.equal(v.content) {

@@ -62,6 +62,8 @@ type Options struct {
 	Authorize func(r *http.Request, access Access, subject string) bool
 	// Quota returns the limits of a request's user. It may be nil.
 	Quota func(r *http.Request) Quota
+	// MemoryMax is ottla.memory.max, or 0 if it is unknown.
+	MemoryMax int64
 	// ReadOnly refuses all changes, whatever the mode and the caller's rights.
 	ReadOnly bool
 	// ClusterID and Version are reported under /v1/metadata.
@@ -72,8 +74,8 @@ type Options struct {
 	Log *slog.Logger
 }
 
-// Registry serves the API. It has no client and no goroutine before its first
-// use, and sends no request while nobody uses it. It is safe for concurrent use.
+// Registry serves the API. Without Watch, it has no client and no goroutine before its
+// first use, and sends no request while nobody uses it. It is safe for concurrent use.
 type Registry struct {
 	options    Options
 	store      *store
@@ -86,7 +88,8 @@ type Registry struct {
 
 // New returns a Registry. The caller must Close it.
 func New(o Options) *Registry {
-	r := &Registry{options: o, capacity: maxStateBytes, store: newStore(o), parser: newParser(), validating: make(semaphore, runtime.GOMAXPROCS(0))}
+	r := &Registry{options: o, capacity: maxStateBytes, store: newStore(o), validating: make(semaphore, runtime.GOMAXPROCS(0))}
+	r.parser = newParser(config.MemoryParsedSchemas.Of(o.MemoryMax))
 	r.mux = sync.OnceValue(r.newMux)
 	return r
 }

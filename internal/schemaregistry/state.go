@@ -14,10 +14,11 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// version is one version of a subject. It is immutable but for its cache.
+// version is one version of a subject. It is immutable but for its caches.
 type version struct {
 	schemaValue
 	fingerprints atomic.Pointer[fingerprints]
+	parses       atomic.Bool // false if that is not known
 }
 
 // versionKey names a version.

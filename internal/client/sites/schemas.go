@@ -38,7 +38,7 @@ type storedVersion struct {
 	RuleSet    json.RawMessage      `json:"ruleSet,omitempty"`
 	Schema     string               `json:"schema"`
 
-	deleted bool
+	deleted, unparsed bool
 }
 
 func (v *storedVersion) String() string {
@@ -154,7 +154,9 @@ type SchemaCopy struct {
 	// Contexts get the mode IMPORT, and keep it; "" is the default one.
 	Contexts  []string `json:"contexts"`
 	Obstacles []string `json:"obstacles"`
-	Done      bool     `json:"done"`
+	// Unparsed names the missing versions that Ottla cannot parse, each with the reason. They are copied as text.
+	Unparsed []string `json:"unparsed"`
+	Done     bool     `json:"done"`
 
 	to               *sr.Client
 	missing, deleted []*storedVersion
@@ -174,9 +176,12 @@ func CopySchemas(ctx context.Context, from, to *sr.Client, dryRun bool) (*Schema
 	if err != nil {
 		return nil, fmt.Errorf("reading the source's registry: %w", err)
 	}
-	c := &SchemaCopy{Versions: len(there.versions), Levels: there.levels, Contexts: []string{}, Obstacles: []string{}, to: to}
+	c := &SchemaCopy{Versions: len(there.versions), Levels: there.levels, Contexts: []string{}, Obstacles: []string{}, Unparsed: []string{}, to: to}
 	maps.DeleteFunc(c.Levels, func(subject, level string) bool { return here.levels[subject] == level })
-	if err := c.compare(ctx, here.versions, there.versions); err != nil || dryRun || c.obstacles > 0 {
+	if err := c.compare(ctx, here.versions, there.versions); err != nil {
+		return c, err
+	}
+	if err := c.findUnparsed(ctx, there.versions); err != nil || dryRun || c.obstacles > 0 {
 		return c, err
 	}
 	if err := c.execute(ctx); err != nil {
@@ -248,7 +253,8 @@ func (c *SchemaCopy) execute(ctx context.Context) error {
 		}
 	}
 	err := c.inSomeOrder(c.missing, func(v *storedVersion) error { // it may refer to a deleted one
-		return c.to.Do(sr.WithParams(ctx, sr.ShowDeleted), http.MethodPost, subjectPath(v.Subject)+"/versions", v, nil)
+		query := sr.RawParams(url.Values{"deleted": {"true"}, "unparsed": {strconv.FormatBool(v.unparsed)}})
+		return c.to.Do(sr.WithParams(ctx, query), http.MethodPost, subjectPath(v.Subject)+"/versions", v, nil)
 	})
 	if err != nil || c.obstacles > 0 {
 		return err

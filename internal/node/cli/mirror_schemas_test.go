@@ -38,7 +38,7 @@ func TestMirroredRegistry(t *testing.T) {
 // hostedRegistry has another spelling than Ottla, a reference to a higher id, a deleted subject and a context.
 func hostedRegistry(t *testing.T) string {
 	answers := map[string]any{
-		"/subjects?deleted=true": []string{"order", "a/b", "gone", ":.eu:order"},
+		"/subjects?deleted=true": []string{"order", "a/b", "gone", "odd", ":.eu:order"},
 		"/config":                map[string]string{"compatibilityLevel": "BACKWARD"},
 		"/config/order":          map[string]string{"compatibilityLevel": "NONE"},
 	}
@@ -49,6 +49,7 @@ func hostedRegistry(t *testing.T) string {
 		},
 		"a/b":        {"id": 100002, "schema": `{ "type": "record", "name": "Item", "fields": [] }`},
 		"gone":       {"id": 100003, "schemaType": "PROTOBUF", "schema": `syntax="proto3";   message Gone{}`},
+		"odd":        {"id": 100000, "schemaType": "PROTOBUF", "schema": `package my-db; message Odd {}`},
 		":.eu:order": {"id": 100001, "schema": `"string"`},
 	} {
 		path := "/subjects/" + subject + "/versions"
@@ -75,21 +76,25 @@ func TestMirrorSchemas(t *testing.T) {
 	plan := "mirror schemas --from-config " + to.file("hosted.properties", "schema.registry.url="+hosted+"\nbasic.auth.user.info=key:secret\n")
 	to.want("mirror schemas", "--from-registry must name", "exit 2$")
 	to.want("mirror schemas --from-registry "+hosted, "reading the source's registry", "exit 1$")
-	to.want(plan, "would copy 4 of the source's 4 versions, 1 soft deletion and 1 compatibility level", succeeds)
+	to.want(plan, "would copy 5 of the source's 5 versions, 1 soft deletion and 1 compatibility level", "cannot parse subject odd, version 3: .*syntax error", "!parse subject order", succeeds)
 	to.want("/subjects", `^\[\]`)
 
-	to.want(plan+" --execute", "^Copied 4 of", "'ottla schema mode --set readwrite'", "'ottla schema mode :.eu: --set readwrite'", succeeds)
+	to.want(plan+" --execute", "^Copied 5 of", "'ottla schema mode --set readwrite'", "'ottla schema mode :.eu: --set readwrite'", succeeds)
 	to.want("/subjects/order/versions/3", `"id":100001`, `"owner":"shop"`)
 	to.want("/subjects/:.eu:order/versions/3", `"id":100001`, "string")
 	to.want("/schemas/ids/100003", "Gone")
 	to.want("/subjects", "a/b", "!gone")
 	to.want("/config/order", "NONE")
-	to.want(plan+" --execute", "^Copied 0 of the source's 4 versions, 0 soft deletions and 0 compat", succeeds)
+	to.want("/schemas/ids/100000", "my-db")
+	to.await("cluster health", `cannot parse 1 of its schemas.*"odd" version 3.*\[schemas_unparsed\]`)
+	to.want(plan+" --execute", "^Copied 0 of the source's 5 versions, 0 soft deletions and 0 compat", succeeds)
 
 	to.want(`schema create a/b --type avro < {"type":"record","name":"Item","fields":[]}`, "has id 100002")
 	to.want(`schema create new --type avro < "int"`, "import mode", "exit 1$")
 	to.want("schema mode --set readwrite", succeeds)
 	to.want(`schema create new --type avro < "int"`, "has id 100004")
+	to.want("schema delete odd", succeeds)
+	to.await("cluster health", "!schemas_unparsed")
 }
 
 func TestMirrorSchemasRefusesAClash(t *testing.T) {

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"text/scanner"
 
-	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -59,25 +58,11 @@ func linkProtobuf(ctx context.Context, text string, imports []imported) (*protoS
 		texts[i.name] = i.text
 	}
 	texts[protoRoot] = text
-	find := func(name string) (protocompile.SearchResult, error) {
-		text, ok := texts[name]
-		if !ok {
-			if text, ok = builtinProto(name); !ok {
-				return protocompile.SearchResult{}, fmt.Errorf("import %q is not among the references", name)
-			}
-		}
-		if file := serializedProto(text); file != nil {
-			file.Name = &name
-			return protocompile.SearchResult{Proto: file}, prepare(file.ProtoReflect(), len(file.GetPackage()))
-		}
-		return protocompile.SearchResult{Source: strings.NewReader(text)}, checkProtoText(text)
-	}
-	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(protocompile.ResolverFunc(find)), MaxParallelism: 1}
-	files, err := compiler.Compile(ctx, protoRoot)
+	file, err := compileProto(ctx, texts)
 	if err != nil {
 		return nil, err
 	}
-	s := &protoSchema{file: files[0], types: linker.ResolverFromFile(files[0]), text: text}
+	s := &protoSchema{file: file, types: linker.ResolverFromFile(file), text: text}
 	// The compiler checks a descriptor less than a text. The runtime checks all.
 	if s.runtime, err = forRuntime(s.file, &s.files); err != nil {
 		return nil, err
@@ -183,7 +168,9 @@ func prepare(m protoreflect.Message, scope int) (err error) {
 
 // serialized is the schema as a FileDescriptorProto in base64.
 func (s *protoSchema) serialized() (string, error) {
-	raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(protodesc.ToFileDescriptorProto(s.file))
+	file := protodesc.ToFileDescriptorProto(s.file)
+	dropUninterpreted(file)
+	raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(file)
 	return base64.StdEncoding.EncodeToString(raw), err
 }
 

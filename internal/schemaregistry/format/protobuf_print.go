@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
 )
 
 // protoPrinter writes a linked file as .proto text with full type names. A text
@@ -289,13 +290,38 @@ func protoMembers(m protoreflect.Message, extension, assign string) []string {
 			slices.Sort(members[first:])
 		case f.IsList():
 			for _, v := range listOf(m.Get(f).List()) {
-				members = append(members, name+assign+protoValue(f, v))
+				members = append(members, listMember(name+assign, f, v))
 			}
 		default:
 			members = append(members, name+assign+protoValue(f, m.Get(f)))
 		}
 	}
 	return members
+}
+
+// listMember prints an option that could not be interpreted as it was written.
+func listMember(head string, f protoreflect.FieldDescriptor, v protoreflect.Value) string {
+	if f.Message() == nil {
+		return head + protoValue(f, v)
+	}
+	o, ok := v.Message().Interface().(*descriptorpb.UninterpretedOption)
+	if !ok {
+		return head + protoValue(f, v)
+	}
+	head = optionName(o) + " = "
+	switch {
+	case o.AggregateValue != nil:
+		return head + "{" + o.GetAggregateValue() + "}"
+	case o.StringValue != nil:
+		return head + strconv.Quote(string(o.StringValue))
+	case o.PositiveIntValue != nil:
+		return head + strconv.FormatUint(o.GetPositiveIntValue(), 10)
+	case o.NegativeIntValue != nil:
+		return head + strconv.FormatInt(o.GetNegativeIntValue(), 10)
+	case o.DoubleValue != nil:
+		return head + protoValue(f, protoreflect.ValueOfFloat64(o.GetDoubleValue()))
+	}
+	return head + o.GetIdentifierValue()
 }
 
 func protoValue(f protoreflect.FieldDescriptor, value protoreflect.Value) string {

@@ -84,6 +84,69 @@ func TestDescriptorsSurvivePrinting(t *testing.T) {
 	}
 }
 
+// TestConfluentSpellings: each file means the same as its twin, which protoc takes.
+func TestConfluentSpellings(t *testing.T) {
+	const proto3, entry = `syntax = "proto3"; package p; `, `option map_entry = true; string key = 1; int32 value = 2;`
+	const timestamp, meta = `import "google/protobuf/timestamp.proto"; `, `int32 a = 1 [(confluent.field_meta) = { params: [ { value: "int16", key: "connect.type" } ] }];`
+	for name, c := range map[string]struct{ text, twin string }{
+		"a map's entry": {
+			proto3 + `message M { repeated .p.M.TheCountsEntry the_counts = 1; message A {} message TheCountsEntry { ` + entry + ` } message B {} }`,
+			proto3 + `message M { message A {} map<string, int32> the_counts = 1; message B {} }`,
+		},
+		"an entry in proto2": {
+			`message M { repeated MEntry m = 1; message MEntry { option map_entry = true; optional string key = 1; optional M value = 2; } }`,
+			`message M { map<string, M> m = 1; }`,
+		},
+		"an entry of another name": {
+			proto3 + `message M { repeated Pair m = 1; message Pair { ` + entry + ` } }`,
+			proto3 + `message M { repeated Pair m = 1; message Pair { string key = 1; int32 value = 2; } }`,
+		},
+		"an entry of two fields": {
+			proto3 + `message M { repeated AEntry a = 1; repeated AEntry b = 2; message AEntry { ` + entry + ` } }`,
+			proto3 + `message M { repeated AEntry a = 1; repeated AEntry b = 2; message AEntry { string key = 1; int32 value = 2; } }`,
+		},
+		"meta without its import": {proto3 + `message M { ` + meta + ` }`, proto3 + `import "confluent/meta.proto"; message M { ` + meta + ` }`},
+		"an import twice":         {proto3 + timestamp + timestamp + `message M {}`, proto3 + timestamp + `message M {}`},
+		"ranges that are too long": {
+			proto3 + `message M { reserved 2 to 3; reserved 6 to 7; reserved 5 to 6; string a = 1; string b = 3; }`,
+			proto3 + `message M { reserved 5 to 6; string a = 1; string b = 3; }`,
+		},
+		"a range that is too short": {proto3 + `enum E { reserved 4 to 3; reserved 9; A = 0; }`, proto3 + `enum E { reserved 9; A = 0; }`},
+	} {
+		s, twin := mustParse(t, Protobuf, c.text), mustParse(t, Protobuf, c.twin)
+		serialized, _ := Render(s, "serialized")
+		if s.Canonical() != twin.Canonical() || s.Text() != c.text || mustParse(t, Protobuf, serialized).Text() != twin.Canonical() {
+			t.Errorf("%s is printed as\n%s\nand not as\n%s", name, s.Canonical(), twin.Canonical())
+		}
+	}
+}
+
+// TestOptionsThatProtocRefuses: such an option is part of the schema's identity, and no obstacle for its data.
+func TestOptionsThatProtocRefuses(t *testing.T) {
+	file := func(option string) string {
+		return `syntax = "proto3"; import "google/protobuf/descriptor.proto";
+			message M { string user_id = 1 [` + option + `]; string userId = 2; }
+			enum Level { LOW = 0; HIGH = 1; } message Size { int32 min = 1; int32 max = 2; } message Tag { Level level = 1; Size size = 2; }
+			extend google.protobuf.FieldOptions { Tag tag = 50001; }`
+	}
+	seen := map[string]string{}
+	for _, option := range []string{
+		`(tag) = { level: "HIGH" }`, `(tag) = { level: "LOW" }`, `(tag) = { size: [ { min: 2 }, { max: 8 } ] }`,
+		`(acme.pii) = true`, `(acme.pii) = false`, `(acme.pii).a = -1`, `(acme.pii) = 1`, `(acme.pii) = 1.5`, `(acme.pii) = "\""`, `deprecated = 5`,
+	} {
+		s := mustParse(t, Protobuf, file(option))
+		if other, taken := seen[s.Canonical()]; taken || mustParse(t, Protobuf, s.Normalized()).Normalized() != s.Normalized() {
+			t.Errorf("%s is printed as %q, or does not survive printing:\n%s", option, other, s.Canonical())
+		}
+		seen[s.Canonical()] = option
+		serialized, _ := Render(s, "serialized")
+		mustParse(t, Protobuf, serialized)
+		if got, err := s.Decode([]byte("\x00\x0a\x01a\x12\x01b")); string(got) != `{"user_id":"a","userId":"b"}` {
+			t.Errorf("%s: %s, %v", option, got, err)
+		}
+	}
+}
+
 func TestDescriptorWithoutJSONNames(t *testing.T) {
 	s := mustParse(t, Protobuf, proto3(`bool a_b = 1; map<bool, bool> c = 2;`))
 	serialized, _ := Render(s, "serialized")
