@@ -56,6 +56,7 @@ func (h *Handler) fetch(ctx context.Context, r *Request) (Reply, error) {
 	if !call.impostor && h.isFollower(&call.req) {
 		defer call.release()
 		r.usage = usage{} // followers have no client quotas
+		r.OfFollower = true
 		return h.fetchForFollower(ctx, r, &call.req)
 	}
 	call.listener = r.Listener

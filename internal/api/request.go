@@ -49,8 +49,10 @@ type Request struct {
 	// immediately. Nil means no limit.
 	Wait func(n int) bool
 	// Mute is set by Handle: the server reads no further request for this time.
-	Mute  time.Duration
-	usage usage
+	Mute time.Duration
+	// OfFollower is set by Handle for the Fetch of a follower.
+	OfFollower bool
+	usage      usage
 
 	forwarded bool    // it came in an Envelope
 	checks    []check // the checks of Rights that have not run yet

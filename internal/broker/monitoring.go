@@ -160,13 +160,14 @@ func (n *Node) offlinePaths() []string {
 // exposeMetrics exposes the components to /metrics once all of them exist.
 func (n *Node) exposeMetrics() {
 	n.watchBudgets()
+	monitoring.Logs{Host: &n.host}.ServeFirstRecords()
 	n.monitored.Store(&monitoring.Node{
-		Quotas: n.quotas, Telemetry: n.handler.Telemetry,
+		Broker: n.static.BrokerRole, Controller: n.static.ControllerRole, Quotas: n.quotas, Telemetry: n.handler.Telemetry,
 		Tier: n.tier, Bucket: func() *health.Bucket { return n.describeBucket(nil) },
 		Security: n.security, Audit: n.audit.Counts, Findings: n.findings, Budgets: n.budgets.Read, ConnectionsUsed: n.connectionsUsed,
 		ID: n.static.NodeID, Version: n.env.Version, Metrics: &n.metrics, Started: n.env.Now(), LogDirs: len(n.static.LogDirs),
 		Replicas: n.replicas, Storage: n.storage, Image: n.controller.Image, Quorum: n.quorum.Metrics, Connections: n.server.Connections,
-		DiskIO: n.diskIO, Groups: n.groupMetrics, Shares: n.shareMetrics, FirstRecord: monitoring.Logs{Host: &n.host}.FirstRecord,
+		DiskIO: n.diskIO, Groups: n.groupMetrics, Shares: n.shareMetrics, FirstRecords: monitoring.Logs{Host: &n.host}.FirstRecords,
 		Now: n.env.Now, PartitionsMax: int(n.static.Ottla.MetricsPartitionsMax),
 		MemoryMax: n.static.Ottla.MemoryMax, SuppressedLines: n.logs.Suppressed, Transactions: n.transactions.Metrics,
 		Balance: n.balancing.balancer.Status, Delays: n.delays, Mirrors: n.mirrors, GroupFacts: n.groupFacts, Rebalances: n.groups.Rebalances(),

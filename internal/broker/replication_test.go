@@ -19,6 +19,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
+	"ottla/internal/monitoring"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/replica"
@@ -603,6 +604,15 @@ func TestReplicasOfNewTopics(t *testing.T) {
 	}, "log.dirs=/data,/other")
 }
 
+// firstRecordTime is negative if the node does not find a record in partition 0.
+func firstRecordTime(n *Node, topic string, from, end int64) int64 {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	l := &monitoring.Lookup{TopicID: n.controller.Image().TopicByName(topic).ID, From: from, End: end, Since: -1}
+	n.Inspect().FirstRecords(ctx, []*monitoring.Lookup{l})
+	return l.Since
+}
+
 func TestLagInPartitionsOfOtherLeaders(t *testing.T) {
 	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
@@ -615,10 +625,9 @@ func TestLagInPartitionsOfOtherLeaders(t *testing.T) {
 		lags := func() (text string) {
 			groups, _ := r.nodes[2].groupMetrics()
 			for _, l := range groups[0].Partitions {
-				got, found, _ := r.nodes[2].Inspect().FirstRecord(l.Topic, 0, l.Committed, l.End)
+				got := firstRecordTime(r.nodes[2], l.Topic, l.Committed, l.End)
 				leader := r.nodes[r.image().TopicByName(l.Topic).Partition(0).Leader]
-				want, _, _ := leader.Inspect().FirstRecord(l.Topic, 0, l.Committed, l.End)
-				text += fmt.Sprintf("%s:%d:%t ", l.Topic, l.End, found && got == want)
+				text += fmt.Sprintf("%s:%d:%t ", l.Topic, l.End, got > 0 && got == firstRecordTime(leader, l.Topic, l.Committed, l.End))
 			}
 			return text
 		}

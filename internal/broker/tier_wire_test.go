@@ -325,8 +325,8 @@ func TestToolsWithASlowOrFailingBucket(t *testing.T) {
 		if err := reader.Run(ctx); err != nil || reader.Done != 13 {
 			t.Errorf("read %d of 13 records, %v", reader.Done, err)
 		}
-		if _, found, err := n.Inspect().FirstRecord("t", 0, 3, 13); !found {
-			t.Errorf("no time for a group's lag: %v", err)
+		if firstRecordTime(n, "t", 3, 13) < 0 {
+			t.Error("no time for a group's lag")
 		}
 
 		r.inject(objstore.OpPut, objstore.Fault{Err: errSlowDown})

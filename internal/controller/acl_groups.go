@@ -29,6 +29,12 @@ func ACLsFeature(claim string) kmsg.BrokerRegistrationRequestFeature {
 	return f
 }
 
+// TakesServiceRequests tells whether a broker answers a protocol.ServiceRequest, if only with an error.
+// Apache Kafka and the first releases close the connection. b may be nil.
+func TakesServiceRequests(b *metadata.Broker) bool {
+	return b != nil && slices.ContainsFunc(b.Features, func(f metadata.BrokerFeature) bool { return f.Name == FeatureACLs })
+}
+
 func hashVersion(text string) int16 { return int16(crc32.ChecksumIEEE([]byte(text))%math.MaxInt16) + 1 }
 
 func (v *view) claimOf(b *metadata.Broker) int16 {

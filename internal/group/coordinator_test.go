@@ -678,7 +678,7 @@ func TestMetrics(t *testing.T) {
 			}
 		}
 		for shard := range int32(2) {
-			_, ids := s.groupIDs(s.Context(), shard)
+			_, ids, _ := s.groupIDs(s.Context(), shard)
 			if piece, done, err := s.metricsPiece(s.Context(), shard, ids, 1<<30); err != nil || len(piece) != metricsPiece/2 || done != len(piece) {
 				t.Errorf("%d groups in a piece, %d ids, %v", len(piece), done, err)
 			}

@@ -38,8 +38,8 @@ const metricsPiece = 2_000
 
 // Metrics lists the groups of the loaded shards, those with members first. The
 // argument limit bounds the number of offsets. A group without offsets counts as one.
-// omitted is the number of groups left out. Metrics waits like a request, and skips
-// shards that do not answer before ctx is done.
+// omitted is the number of groups left out. Metrics waits like a request. A shard
+// that does not answer before ctx is done counts as one omitted group.
 func (c *Coordinator) Metrics(ctx context.Context, limit int) (all []Metrics, omitted int) {
 	list := func(shard int32, ids []string) {
 		for limit > 0 && len(ids) > 0 {
@@ -60,7 +60,10 @@ func (c *Coordinator) Metrics(ctx context.Context, limit int) (all []Metrics, om
 	empty := make([][]string, len(shards))
 	for i, shard := range shards {
 		var active []string
-		active, empty[i] = c.groupIDs(ctx, shard)
+		var err error
+		if active, empty[i], err = c.groupIDs(ctx, shard); err != nil {
+			omitted++
+		}
 		list(shard, active)
 	}
 	for i, shard := range shards {
@@ -69,10 +72,10 @@ func (c *Coordinator) Metrics(ctx context.Context, limit int) (all []Metrics, om
 	return all, omitted
 }
 
-// groupIDs returns the sorted ids of a shard's groups with and without members, none if it does not
-// answer. It sorts outside the shard to avoid delaying requests. ShareMetrics lists the share groups.
-func (c *Coordinator) groupIDs(ctx context.Context, shard int32) (active, empty []string) {
-	_, err := c.runtime.Do(ctx, shard, func(m *Machine, _ coordinator.Moment, to coordinator.Ticket) coordinator.Output {
+// groupIDs returns the sorted ids of a shard's groups with and without members.
+// It sorts outside the shard to avoid delaying requests. ShareMetrics lists the share groups.
+func (c *Coordinator) groupIDs(ctx context.Context, shard int32) (active, empty []string, err error) {
+	_, err = c.runtime.Do(ctx, shard, func(m *Machine, _ coordinator.Moment, to coordinator.Ticket) coordinator.Output {
 		for id, g := range m.groups {
 			switch {
 			case g.kind() == Share:
@@ -85,11 +88,11 @@ func (c *Coordinator) groupIDs(ctx context.Context, shard int32) (active, empty 
 		return coordinator.Answer(to, nil)
 	})
 	if err != nil {
-		return nil, nil
+		return nil, nil, err
 	}
 	slices.Sort(active)
 	slices.Sort(empty)
-	return active, empty
+	return active, empty, nil
 }
 
 // metricsPiece lists the groups of a prefix of ids. done is the length of that prefix.

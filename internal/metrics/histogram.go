@@ -87,6 +87,14 @@ func (h *Histogram) Snapshot() Snapshot {
 	return s
 }
 
+// Add adds the values of another snapshot.
+func (s *Snapshot) Add(other *Snapshot) {
+	s.Count, s.Sum = s.Count+other.Count, s.Sum+other.Sum
+	for bucket, n := range other.Buckets {
+		s.Buckets[bucket] += n
+	}
+}
+
 // Quantile returns the upper end of the bucket with the value of rank q, 0 ≤ q
 // ≤ 1. It is 0 if nothing was observed.
 func (s *Snapshot) Quantile(q float64) time.Duration {

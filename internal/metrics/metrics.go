@@ -21,6 +21,8 @@ type Metrics struct {
 	// BytesIn and BytesOut are the bytes of requests and responses on all
 	// listeners.
 	BytesIn, BytesOut Counter
+	// FollowerFetches are the times of the fetches that API.Total leaves out.
+	FollowerFetches Histogram
 	// Flush is the duration of the flushers' rounds that made records durable.
 	Flush Histogram
 	// ScrubbedBytes were verified in the background.
@@ -60,7 +62,7 @@ const maxAPI = 128
 // API counts the requests of one API.
 type API struct {
 	// Total is the time from the arrival of a request until its response was
-	// handed to the connection: Kafka's TotalTimeMs.
+	// handed to the connection: Kafka's TotalTimeMs. It leaves out the fetches of followers.
 	Total Histogram
 	// Refused counts the requests that closed their connection.
 	Refused Counter

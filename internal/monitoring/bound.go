@@ -24,6 +24,8 @@ type bound struct {
 // topics and partitions of omitted groups.
 type omitted struct {
 	topics, partitions, groups, groupTopics, groupPartitions, clients int
+	// groupLags counts the offsets of groups whose lag is not known, in records or in seconds.
+	groupLags int
 }
 
 func newBound(memory int64) bound {
@@ -52,6 +54,7 @@ func (s *scrape) left() {
 	}{
 		{"topics", s.omitted.topics}, {"partitions", s.omitted.partitions}, {"clients", s.omitted.clients},
 		{"groups", s.omitted.groups}, {"group_topics", s.omitted.groupTopics}, {"group_partitions", s.omitted.groupPartitions},
+		{"group_lags", s.omitted.groupLags},
 	} {
 		s.gauge("ottla_metrics_omitted", "What has no series of its own in this answer.", float64(c.count), "kind", c.kind)
 	}

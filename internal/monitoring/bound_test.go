@@ -60,7 +60,7 @@ func hostile(topics, groups, partitions, known int, id string) *Node {
 	}
 	return &Node{
 		Metrics: m, Now: time.Now, MemoryMax: 256 << 20, PartitionsMax: 1 << 30, Groups: func() ([]Group, int) { return list, 3 },
-		FirstRecord: func(string, int32, int64, int64) (int64, bool, error) { return 0, false, nil },
+		FirstRecords: answerWith(func(*Lookup) int64 { return sinceNothing }),
 	}
 }
 

@@ -16,7 +16,6 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
 	"ottla/internal/mirror"
-	"ottla/internal/protocol"
 	"ottla/internal/quota"
 	"ottla/internal/raft"
 	"ottla/internal/replica"
@@ -34,7 +33,9 @@ import (
 type Node struct {
 	ID      int32
 	Version string
-	Metrics *metrics.Metrics
+	// Broker and Controller are the node's roles.
+	Broker, Controller bool
+	Metrics            *metrics.Metrics
 	// Started is when the node was started, for the histograms.
 	Started time.Time
 	// Replicas, Storage, Image, Quorum and Connections are nil until the node
@@ -59,9 +60,8 @@ type Node struct {
 	Shares func() share.Metrics
 	// Transactions is nil on a node without a transaction coordinator.
 	Transactions func() txn.Metrics
-	// FirstRecord finds the first record of a partition with an offset in
-	// [from, end), and its timestamp in ms.
-	FirstRecord func(topic string, partition int32, from, end int64) (timestamp int64, found bool, err error)
+	// FirstRecords answers as many lookups as it can until ctx is done, the first ones first.
+	FirstRecords func(ctx context.Context, lookups []*Lookup)
 	// Tier is nil without a bucket. Otherwise Bucket is set, too.
 	Tier   *tier.Service
 	Bucket func() *health.Bucket
@@ -242,7 +242,7 @@ func (c *Collector) groups(s *scrape) {
 	s.omitted.groups = more
 	ctx, cancel := context.WithTimeout(context.Background(), lookupsTimeout)
 	defer cancel()
-	c.lags.fill(ctx, list, s.FirstRecord)
+	c.lags.fill(ctx, list, s.FirstRecords)
 	s.groups(list, s.Now())
 }
 
@@ -353,42 +353,6 @@ func (s *scrape) topic(t *metrics.Topic, labels ...string) {
 	}
 }
 
-// quantiles matches the JMX exporter's rules.
-var quantiles = []struct {
-	label string
-	of    float64
-}{{"0.50", 0.5}, {"0.75", 0.75}, {"0.95", 0.95}, {"0.98", 0.98}, {"0.99", 0.99}, {"0.999", 0.999}}
-
-// requests emits Kafka's RequestMetrics.
-func (s *scrape) requests() {
-	s.counter("ottla_received_bytes_total", "Bytes of requests.", s.Metrics.BytesIn.Load())
-	s.counter("ottla_sent_bytes_total", "Bytes of responses.", s.Metrics.BytesOut.Load())
-	s.Metrics.EachAPI(func(key int16, a *metrics.API) {
-		name := protocol.APIName(key)
-		shot := a.Total.Snapshot()
-		s.counter("kafka_network_requestmetrics_requests_total", "Requests that were answered.", int64(shot.Count), "request", name)
-		const errorsHelp = "Error codes in responses, other than NONE. The series without an error counts the requests that closed their connection."
-		s.counter("kafka_network_requestmetrics_errors_total", errorsHelp, a.Refused.Load(), "request", name)
-		a.EachError(func(code int16, count int64) {
-			if c := protocol.Code(code); c.Known() {
-				s.counter("kafka_network_requestmetrics_errors_total", errorsHelp, count, "error", c.Name(), "request", name)
-			}
-		})
-		for _, q := range quantiles {
-			s.gauge("kafka_network_requestmetrics_totaltimems", "Milliseconds from a request to its response, since the start of the node.",
-				float64(shot.Quantile(q.of))/float64(time.Millisecond), "quantile", q.label, "request", name)
-		}
-		s.histogram("ottla_request_duration_seconds", "Time from a request to its response.", &shot, "request", name)
-	})
-	shot := s.Metrics.Flush.Snapshot()
-	s.histogram("ottla_flush_duration_seconds", "Time of a round of the flusher, which makes durable what is dirty in a log dir.", &shot)
-}
-
-// histogram sends a native histogram.
-func (s *scrape) histogram(name, help string, shot *metrics.Snapshot, labels ...string) {
-	s.out.histogram(name, help, shot, s.Started, labels)
-}
-
 // dirs emits the log dir metrics.
 func (s *scrape) dirs() {
 	dirs := s.Storage.Dirs()
@@ -448,6 +412,9 @@ func (s *scrape) quorum(q raft.Metrics) {
 		s.gauge("kafka_server_raftmetrics_uncommitted_voter_change", "1 while a change of voters is not committed.", boolValue(q.VoterChange))
 	}
 	s.gauge("ottla_metadata_diverged", "1 if the metadata of another voter has differed from this node's at the same offset.", boolValue(q.Mismatches > 0))
+	if !s.Controller {
+		return
+	}
 	s.gauge("kafka_controller_kafkacontroller_activecontrollercount", "1 on the active controller.", boolValue(q.LeaderID == s.ID))
 	s.counter("kafka_controller_controllerstats_uncleanleaderelections_total", "Partitions that got a leader which was not in sync.", s.Metrics.UncleanElections.Load())
 }

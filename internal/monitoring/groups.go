@@ -78,6 +78,11 @@ func (s *scrape) group(g *Group, told map[string]bool, now time.Time) (kept bool
 		}
 		s.gauge("kafka_consumergroup_members", "Members of the group.", float64(g.Members), "consumergroup", g.ID)
 		s.groupMax(*g, now)
+		for i := range g.Partitions {
+			if g.Partitions[i].since == sinceUnknown {
+				s.omitted.groupLags++
+			}
+		}
 		if slices.ContainsFunc(g.Partitions, func(l GroupLag) bool { return l.BeyondEnd }) {
 			s.gauge("ottla_group_beyond_end", "1 while the group has an offset beyond the end of a partition, and would skip new records.", 1, "group", g.ID)
 		}

@@ -2,16 +2,14 @@ package monitoring
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"ottla/internal/metadata"
 )
 
-// Limits on the log lookups of one scrape.
-const (
-	maxLookups     = 10_000
-	lookupsTimeout = 500 * time.Millisecond
-)
+// lookupsTimeout limits the log lookups of one scrape.
+const lookupsTimeout = 2 * time.Second
 
 // lagTimes tracks the timestamp of a group's first unread record. It is exact and
 // cheap:
@@ -19,9 +17,8 @@ const (
 //  1. A result is cached for as long as scrapes need it. The key is the topic id (the
 //     name is ambiguous), partition, leader epoch and offset. A stalled group costs
 //     nothing, and groups at the same position share an entry.
-//  2. A cache miss reads one batch, found through the log's index. A scrape does at
-//     most maxLookups lookups and stops after lookupsTimeout. The remaining
-//     partitions get no value and go first in the next scrape.
+//  2. A cache miss reads one batch, found through the log's index. A scrape stops after
+//     lookupsTimeout. The remaining partitions get no value, and the next scrape begins further on.
 //  3. Unused entries are dropped, so the cache never exceeds the partitions of one
 //     scrape.
 //
@@ -44,17 +41,50 @@ type place struct {
 	from      int64
 }
 
-// Special values of GroupLag.since, which is otherwise a timestamp in ms.
+// Lookup asks for the first record of a partition with an offset in [From, End).
+type Lookup struct {
+	TopicID   metadata.UUID
+	Partition int32
+	From, End int64
+	// Since is the answer: the record's timestamp in ms, or one of the values below.
+	Since int64 `json:"-"`
+}
+
+// Special values of Lookup.Since and GroupLag.since.
 const (
 	sinceUnknown int64 = -1
 	sinceNothing int64 = -2 // no unread records
 )
 
-// fill sets since for every partition of the groups. Lookups stop when ctx is done.
-// firstRecord is Node.FirstRecord.
-func (t *lagTimes) fill(ctx context.Context, groups []Group, firstRecord func(topic string, partition int32, from, end int64) (timestamp int64, found bool, err error)) {
+// fill sets since for every partition of the groups. lookUp is Node.FirstRecords.
+func (t *lagTimes) fill(ctx context.Context, groups []Group, lookUp func(context.Context, []*Lookup)) {
+	missing := t.fromCache(groups)
+	if len(missing) == 0 {
+		return
+	}
+	t.next %= len(missing)
+	var lookups []*Lookup
+	byPlace := map[place]*Lookup{}
+	for _, l := range slices.Concat(missing[t.next:], missing[:t.next]) {
+		if byPlace[l.place()] == nil {
+			lookups = append(lookups, &Lookup{TopicID: l.TopicID, Partition: l.Partition, From: l.from(), End: l.End, Since: sinceUnknown})
+			byPlace[l.place()] = lookups[len(lookups)-1]
+		}
+	}
+	lookUp(ctx, lookups)
+	for _, l := range missing {
+		if l.since = byPlace[l.place()].Since; l.since != sinceUnknown {
+			t.next++
+		}
+		if l.since >= 0 && !l.Compacted { // after only control records, a record may follow
+			t.known[l.place()] = l.since
+		}
+	}
+}
+
+// fromCache sets since where no lookup is needed, drops the unused entries, and returns the other partitions.
+func (t *lagTimes) fromCache(groups []Group) (missing []*GroupLag) {
 	known := make(map[place]int64, len(t.known))
-	var missing []*GroupLag
 	for _, g := range groups {
 		for i := range g.Partitions {
 			l := &g.Partitions[i]
@@ -66,39 +96,12 @@ func (t *lagTimes) fill(ctx context.Context, groups []Group, firstRecord func(to
 			case ok && !l.Compacted:
 				l.since, known[l.place()] = since, since
 			default:
-				l.since, missing = sinceUnknown, append(missing, l)
+				missing = append(missing, l)
 			}
 		}
 	}
 	t.known = known
-	first, done := t.next, 0
-	for ; done < min(len(missing), maxLookups) && ctx.Err() == nil; done++ {
-		t.lookUp(missing[(first+done)%len(missing)], firstRecord)
-	}
-	if t.next = 0; done < len(missing) {
-		t.next = (first + done) % len(missing)
-	}
-}
-
-// lookUp sets since for one partition. It reads the log unless the same position was
-// just looked up for another group.
-func (t *lagTimes) lookUp(l *GroupLag, firstRecord func(string, int32, int64, int64) (int64, bool, error)) {
-	if since, ok := t.known[l.place()]; ok {
-		l.since = since
-		return
-	}
-	timestamp, found, err := firstRecord(l.Topic, l.Partition, l.from(), l.End)
-	switch {
-	case err != nil || found && timestamp < 0:
-		return
-	case !found:
-		l.since = sinceNothing // only control records; a record may follow
-		return
-	}
-	l.since = timestamp
-	if !l.Compacted {
-		t.known[l.place()] = timestamp
-	}
+	return missing
 }
 
 // from returns the offset at which the group resumes. It skips records removed by

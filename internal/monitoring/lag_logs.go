@@ -2,7 +2,6 @@ package monitoring
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -11,10 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/metadata"
-	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/service"
-	"ottla/internal/storage"
 )
 
 // Logs finds what the lag of a group needs of its partitions. The coordinator reads its own
@@ -146,29 +143,4 @@ func (r remoteLags) requests(timestamp int64) (all []*kmsg.ListOffsetsRequest) {
 		}
 	}
 	return all
-}
-
-// FirstRecord implements Node.FirstRecord.
-func (h Logs) FirstRecord(topic string, partition int32, from, end int64) (timestamp int64, found bool, err error) {
-	if p := h.replicaInSync(topic, partition); p != nil {
-		first, found, err := p.Log().FirstRecord(from, end) // it reads only the head of a batch
-		if !errors.Is(err, storage.ErrEvicted) {
-			return first.Timestamp, found, err
-		}
-	}
-	t := h.Image().TopicByName(topic)
-	if t == nil {
-		return 0, false, protocol.UnknownTopicOrPartition
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), leaderTimeout)
-	defer cancel()
-	for b, err := range h.Read(ctx, service.Range{TopicID: t.ID, Partition: partition, From: from, Until: end, MaxBytes: 1}) {
-		if err == nil {
-			_, timestamp, found, err = b.First(h.Codecs, from)
-		}
-		if found || err != nil {
-			return timestamp, found, err
-		}
-	}
-	return 0, false, nil
 }

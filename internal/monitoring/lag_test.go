@@ -1,26 +1,18 @@
 package monitoring
 
 import (
-	"errors"
-	"fmt"
+	"context"
 	"testing"
 	"time"
 )
 
-// logs is a FirstRecord over partitions whose record at offset n has the
-// timestamp 1000 n.
-type logs struct {
-	asked []string
-	fails bool
-	empty bool
-}
-
-func (l *logs) firstRecord(topic string, partition int32, from, _ int64) (int64, bool, error) {
-	l.asked = append(l.asked, fmt.Sprintf("%s-%d@%d", topic, partition, from))
-	if l.fails {
-		return 0, false, errors.New("the disk is gone")
+// answerWith makes a Node.FirstRecords.
+func answerWith(since func(*Lookup) int64) func(context.Context, []*Lookup) {
+	return func(_ context.Context, lookups []*Lookup) {
+		for _, l := range lookups {
+			l.Since = since(l)
+		}
 	}
-	return 1000 * from, !l.empty, nil
 }
 
 // TestLagTimes: what a group waits for is looked up once for each place where it
@@ -28,7 +20,6 @@ func (l *logs) firstRecord(topic string, partition int32, from, _ int64) (int64,
 // compaction may take is looked up each time.
 func TestLagTimes(t *testing.T) {
 	var times lagTimes
-	var l logs
 	for i, c := range []struct {
 		lag     GroupLag
 		asked   int
@@ -49,47 +40,45 @@ func TestLagTimes(t *testing.T) {
 		{GroupLag{Committed: 7, End: 9, Compacted: true}, 1, 93, true},
 		{GroupLag{Committed: 200, End: 209}, 1, 0, true}, // of the future
 	} {
-		l.asked = nil
+		asked := 0
 		groups := []Group{{ID: "g", Partitions: []GroupLag{c.lag}}, {ID: "h", Partitions: []GroupLag{c.lag}}}
-		times.fill(t.Context(), groups, l.firstRecord)
+		times.fill(t.Context(), groups, answerWith(func(l *Lookup) int64 { asked++; return 1000 * l.From }))
 		for k := range groups {
 			seconds, known := groups[k].Partitions[0].seconds(time.UnixMilli(100_000))
 			if seconds != c.seconds || known != c.known {
 				t.Errorf("row %d, group %d: %v %t", i, k, seconds, known)
 			}
 		}
-		if want := c.asked; c.lag.Compacted && len(l.asked) != 2*want || !c.lag.Compacted && len(l.asked) != want {
-			t.Errorf("row %d: asked %v", i, l.asked)
+		if asked != c.asked {
+			t.Errorf("row %d: %d lookups", i, asked)
 		}
 	}
-	// Control records alone are nothing to wait for; what fails has no metric.
-	for _, c := range []struct {
-		logs  logs
-		known bool
-	}{{logs{empty: true}, true}, {logs{fails: true}, false}} {
+	// Control records alone are nothing to wait for; what fails has no metric. Neither is cached.
+	for _, since := range []int64{sinceNothing, sinceUnknown, sinceNothing} {
 		groups := []Group{{Partitions: []GroupLag{{Committed: 50, End: 60}}}}
-		times.fill(t.Context(), groups, c.logs.firstRecord)
-		if seconds, known := groups[0].Partitions[0].seconds(time.UnixMilli(100_000)); seconds != 0 || known != c.known {
-			t.Errorf("%+v: %v %t", c.logs, seconds, known)
+		times.fill(t.Context(), groups, answerWith(func(*Lookup) int64 { return since }))
+		if seconds, known := groups[0].Partitions[0].seconds(time.UnixMilli(100_000)); seconds != 0 || known != (since == sinceNothing) {
+			t.Errorf("%d: %v %t", since, seconds, known)
 		}
 	}
 }
 
-// TestLagTimesBounded: a scrape looks up no more than it may, and those that are
-// left come first the next time, however often all of them move.
-func TestLagTimesBounded(t *testing.T) {
+// TestLagTimesTakeTurns: the lookups for which a scrape has no time come first in the next one,
+// however often all of them move.
+func TestLagTimesTakeTurns(t *testing.T) {
 	var times lagTimes
-	const partitions = 2*maxLookups + maxLookups/2
+	const inTime, partitions = 10, 25
 	seen := map[int32]int{}
 	for round := range int64(5) {
-		var l logs
 		list := make([]GroupLag, partitions)
 		for i := range list {
 			list[i] = GroupLag{Topic: "t", Partition: int32(i), Committed: 10 + round, End: 1000}
 		}
-		times.fill(t.Context(), []Group{{Partitions: list}}, l.firstRecord)
-		if len(l.asked) > maxLookups || len(times.known) > maxLookups {
-			t.Fatalf("round %d: %d looked up, %d kept", round, len(l.asked), len(times.known))
+		times.fill(t.Context(), []Group{{Partitions: list}}, func(ctx context.Context, lookups []*Lookup) {
+			answerWith(func(*Lookup) int64 { return 1 })(ctx, lookups[:inTime])
+		})
+		if len(times.known) > inTime {
+			t.Fatalf("round %d: %d kept", round, len(times.known))
 		}
 		for i := range list {
 			if _, ok := list[i].seconds(time.UnixMilli(100_000)); ok {

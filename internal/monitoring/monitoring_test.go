@@ -1,7 +1,6 @@
 package monitoring
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"math"
@@ -46,6 +45,9 @@ func TestMetrics(t *testing.T) {
 		m.API(0).Total.Observe(2 * time.Millisecond)
 	}
 	m.API(1).Refused.Add(1)
+	m.API(1).Total.Observe(time.Millisecond)
+	m.FollowerFetches.Observe(time.Second)
+	m.FollowerFetches.Observe(time.Second)
 	node := &Node{
 		ID: 1, Version: "x", Metrics: m, Started: time.Unix(1, 0), Connections: func() int { return 7 },
 		Groups: func() ([]Group, int) {
@@ -57,12 +59,12 @@ func TestMetrics(t *testing.T) {
 				{Topic: "c", Committed: 2, End: 9}, {Topic: "c", Partition: 1, Committed: 4, End: 9},
 			}}}, 0
 		},
-		FirstRecord: func(topic string, partition int32, _, _ int64) (int64, bool, error) {
-			if topic == "c" && partition == 0 {
-				return 0, false, errors.New("the disk is gone")
+		FirstRecords: answerWith(func(l *Lookup) int64 {
+			if l.From == 2 {
+				return sinceUnknown
 			}
-			return 1500, true, nil
-		},
+			return 1500
+		}),
 		DiskIO: func() (int64, int64, bool) { return 4096, 8192, true },
 		Now:    func() time.Time { return time.UnixMilli(4000) }, PartitionsMax: 6,
 	}
@@ -92,6 +94,11 @@ func TestMetrics(t *testing.T) {
 		`kafka_consumergroup_members{consumergroup="g"} 2`,
 		`kafka_consumergroup_members{consumergroup="idle"} 1`,
 		`ottla_build_info{version="x"} 1`,
+		`ottla_metrics_omitted{kind="group_lags"} 2`,
+		`kafka_network_requestmetrics_requests_total{request="Fetch"} 3`,
+		`kafka_network_requestmetrics_requests_total{request="FetchConsumer"} 1`,
+		`kafka_network_requestmetrics_requests_total{request="FetchFollower"} 2`,
+		`ottla_request_duration_seconds_count{request="Fetch"} 3`,
 	} {
 		if !strings.Contains(text, line+"\n") {
 			t.Errorf("no line %s", line)

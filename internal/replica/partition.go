@@ -178,6 +178,13 @@ func (p *Partition) Leads(epoch int32) error {
 	return p.checkLeading(epoch)
 }
 
+// MinISR returns the min.insync.replicas that is in force, but at most the number of replicas.
+func (p *Partition) MinISR() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.minISR()
+}
+
 // UnderMinISR tells whether this node leads with fewer replicas in sync than
 // min.insync.replicas.
 func (p *Partition) UnderMinISR() bool {

@@ -362,7 +362,7 @@ func (c *conn) handle() error {
 		c.server.waiters.give(&c.waits)
 		return c.refused(err)
 	}
-	p := parked{reply: reply, key: c.header.Key, version: c.header.Version, correlation: c.header.CorrelationID, received: r.Received}
+	p := parked{reply: reply, key: c.header.Key, version: c.header.Version, correlation: c.header.CorrelationID, received: r.Received, ofFollower: r.OfFollower}
 	err = c.answer(e, &p)
 	c.server.waiters.give(&c.waits)
 	return err

@@ -18,6 +18,7 @@ type parked struct {
 	correlation  int32
 	received     time.Time // time when the whole request had arrived
 	released     bool
+	ofFollower   bool
 }
 
 // ready tells whether the reply can be sent now.

@@ -106,7 +106,11 @@ func (o *output) done(p *parked) {
 	p.release()
 	s := o.conn.server
 	now := s.options.Now()
-	s.metrics.API(p.key).Total.Observe(now.Sub(p.received))
+	times := &s.metrics.API(p.key).Total
+	if p.ofFollower {
+		times = &s.metrics.FollowerFetches
+	}
+	times.Observe(now.Sub(p.received))
 	if o == &o.conn.out {
 		o.conn.clock = now
 	}

@@ -182,6 +182,13 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 14m}
       - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="OttlaConsumerGroupRebalancing"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_metrics_omitted{job="ottla", kind="group_lags"}', values: 3+0x20}
+      - {series: 'ottla_metrics_omitted{job="ottla", kind="topics"}', values: 0+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 14m}
+      - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="OttlaMetricsOmitted"}', value: 1}]}
   # Nodes that wait for a quorum at their start have no metrics of it. Other jobs do not count.
   - interval: 1m
     input_series:

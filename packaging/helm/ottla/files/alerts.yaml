@@ -135,6 +135,13 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} is about to lose records that it has not read."
           description: Run 'ottla group lag' for the group, and raise the retention that it names. Delete the group if it is unused.
+      - alert: OttlaMetricsOmitted
+        expr: max by (job, kind) (ottla_metrics_omitted{job=~"ottla.*"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The metrics of {{ $labels.job }} leave out some {{ $labels.kind }}, so alerts on those cannot fire."
+          description: For group_lags, run 'ottla cluster health' and 'ottla group lag'. For the other kinds, raise ottla.metrics.partitions.max or ottla.memory.max, or silence that kind.
       - alert: OttlaBucketWarnings
         # One alert for each code. The second line is for nodes of 0.4.0 and earlier, which have no codes.
         expr: >-
