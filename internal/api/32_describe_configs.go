@@ -37,6 +37,8 @@ func (h *Handler) describeConfigs(_ context.Context, r *Request, req *kmsg.Descr
 		entries, err := h.configEntries(r.Meter, resource)
 		if err != nil {
 			out.ErrorCode = r.errorCode(err)
+		} else if resource.ResourceType == kmsg.ConfigResourceTypeTopic && !r.seesNotes(resource) {
+			hideNotes(entries, h.Controller.Image().Configs(metadata.ResourceTopic, resource.ResourceName))
 		}
 		if err != nil && !errors.Is(err, protocol.UnknownTopicOrPartition) { // that error has no message in Kafka
 			out.ErrorMessage = message(err)
@@ -157,6 +159,21 @@ func withUserSource(entries []config.Entry, s runas.Setting) []config.Entry {
 		}
 	}
 	return entries
+}
+
+// seesNotes is true for a request that names configs, and for the command ottla, whose earlier
+// releases look for the notes among the topic's own configs.
+func (r *Request) seesNotes(resource *kmsg.DescribeConfigsRequestResource) bool {
+	return len(resource.ConfigNames) > 0 || r.Session != nil && r.Session.ClientSoftwareName == "ottla"
+}
+
+// hideNotes shows them as defaults, for the same reason as withUserSource.
+func hideNotes(entries []config.Entry, set map[string]string) {
+	for i := range entries {
+		if e := &entries[i]; config.IsNote(e.Name, set) {
+			e.Source, e.IsDefault, e.Synonyms = config.SourceDefault, true, nil
+		}
+	}
 }
 
 // dynamic returns this broker's dynamic configs.

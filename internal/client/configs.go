@@ -188,10 +188,18 @@ func fallbackOf(c kmsg.DescribeConfigsResponseResourceConfig) string {
 	return ""
 }
 
+// isSetOnTopic includes Ottla's notes, which a broker may show as defaults.
+func isSetOnTopic(name string, source kmsg.ConfigSource) bool {
+	return source == kmsg.ConfigSourceDynamicTopicConfig || config.MayBeNote(name)
+}
+
 func describeResource(r kmsg.DescribeConfigsResponseResource, all bool) ResourceConfigs {
 	d := ResourceConfigs{Name: r.ResourceName, Configs: []Config{}}
 	d.Error = NewProblem(kerr.ErrorForCode(r.ErrorCode), Deref(r.ErrorMessage))
 	for _, c := range r.Configs {
+		if r.ResourceType == kmsg.ConfigResourceTypeTopic && isSetOnTopic(c.Name, c.Source) {
+			c.Source = kmsg.ConfigSourceDynamicTopicConfig
+		}
 		if !all && c.Source == kmsg.ConfigSourceDefaultConfig {
 			continue
 		}

@@ -127,7 +127,7 @@ func topicOverrides(ctx context.Context, cl *kgo.Client, topics []health.Topic) 
 		overrides[t.Name] = map[string]string{}
 	}
 	return overrides, eachConfig(ctx, cl, kmsg.ConfigResourceTypeTopic, slices.Sorted(maps.Keys(overrides)), nil, func(topic string, c describedConfig) {
-		if c.Source == kmsg.ConfigSourceDynamicTopicConfig && c.Value != nil && overrides[topic] != nil {
+		if isSetOnTopic(c.Name, c.Source) && c.Value != nil && overrides[topic] != nil {
 			overrides[topic][c.Name] = *c.Value
 		}
 	})

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/facts"
 	"ottla/internal/fetch"
@@ -152,7 +151,7 @@ func describeMore(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails,
 	for _, c := range configs {
 		set[c.Name] = map[string]string{}
 		for _, entry := range c.Configs {
-			if entry.Source == kmsg.ConfigSourceDynamicTopicConfig {
+			if isSetOnTopic(entry.Key, entry.Source) {
 				set[c.Name][entry.Key] = Deref(entry.Value)
 			}
 		}

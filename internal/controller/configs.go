@@ -176,14 +176,15 @@ func (n *namedResources) check(at metadata.ConfigResource) error {
 	return nil
 }
 
-// removals returns a delete operation for each config that is set but missing from a.
+// removals returns a delete operation for each config that is set but missing from a. Only a request
+// that names a note deletes it.
 func removals(v *view, a alteration) (ops []configOp) {
-	named := map[string]bool{config.FormerTopics: a.at.Type == metadata.ResourceTopic} // only a request that names it deletes it
+	named, set := map[string]bool{}, v.img.Configs(a.at.Type, a.at.Name)
 	for _, op := range a.ops {
 		named[op.name] = true
 	}
-	for _, name := range sortedKeys(v.img.Configs(a.at.Type, a.at.Name)) {
-		if !named[name] {
+	for _, name := range sortedKeys(set) {
+		if !named[name] && (a.at.Type != metadata.ResourceTopic || !config.IsNote(name, set)) {
 			ops = append(ops, configOp{name: name, op: kmsg.IncrementalAlterConfigOpDelete})
 		}
 	}

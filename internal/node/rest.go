@@ -50,7 +50,7 @@ func (n Node) mountREST(cfg *config.Broker, version string) {
 func (n Node) ClusterAs(user acl.Caller, clientID, version string) client.Cluster {
 	return client.Cluster{
 		Options: []kgo.Opt{
-			kgo.ClientID(clientID), kgo.SoftwareNameAndVersion("ottla", version), kgo.DisableClientMetrics(),
+			kgo.ClientID(clientID), kgo.SoftwareNameAndVersion("ottla-rest", version), kgo.DisableClientMetrics(),
 			kgo.SeedBrokers(n.Seed()), kgo.Dialer(n.DialAs(user)),
 		},
 		Registry: n.RegistryAs(user),
