@@ -8,7 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/activity"
+	"ottla/internal/config"
 	"ottla/internal/coordinator"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
 
@@ -83,16 +85,26 @@ func (j *joinStep) admit(m *Machine) error {
 			n -= c.size()
 		}
 	}
-	if n > 0 && have+n > maxGroupBytes {
-		return refuse(protocol.GroupMaxSizeReached, "the subscriptions of all members can have at most %d bytes", maxGroupBytes)
+	if n > 0 && have+n > defaultGroupBytes {
+		if limit := m.maxGroupBytes(j.at.Image); int64(have+n) > limit {
+			return refuse(protocol.GroupMaxSizeReached, "the subscriptions of all members can have at most %d bytes, which is %d times max.message.bytes of %s",
+				limit, groupBytesPerRecordByte, config.OffsetsTopic)
+		}
 	}
 	return m.admit(j.req.Group, n)
 }
 
-// maxGroupBytes limits the member metadata of a classic group. Kafka cannot write a
-// group whose chosen protocol exceeds one record of __consumer_offsets, 1 MiB. This
-// limit is higher because members list several protocols.
-const maxGroupBytes = 8 << 20
+// Kafka cannot write a classic group whose chosen protocol exceeds one record of __consumer_offsets,
+// by default 1 MiB. The limit of its member metadata is higher, because members list several protocols.
+const (
+	groupBytesPerRecordByte = 8
+	defaultGroupBytes       = groupBytesPerRecordByte << 20
+)
+
+func (m *Machine) maxGroupBytes(img *metadata.Image) int64 {
+	topic, _ := m.config().TopicInForce(img.Configs(metadata.ResourceTopic, config.OffsetsTopic)) // an invalid config has its default
+	return max(defaultGroupBytes, groupBytesPerRecordByte*int64(topic.MaxMessageBytes))
+}
 
 // vacant reports whether the group is missing or empty.
 func (m *Machine) vacant(groupID string) bool {

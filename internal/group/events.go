@@ -136,7 +136,7 @@ func (j *joinStep) rejoining(same bool) cause {
 var joinRemedies = map[protocol.Code]string{
 	protocol.InconsistentGroupProtocol: "list an assignor of the running members in partition.assignment.strategy, or use another group id",
 	protocol.InvalidSessionTimeout:     "change the client's session.timeout.ms, or group.min.session.timeout.ms and group.max.session.timeout.ms",
-	protocol.GroupMaxSizeReached:       "run fewer members in this group, or subscribe to fewer topics",
+	protocol.GroupMaxSizeReached:       "raise that limit, run fewer members in this group, or subscribe to fewer topics",
 	protocol.FencedInstanceID:          "give each running member its own group.instance.id",
 	protocol.InvalidRequest:            "use a shorter group.instance.id",
 	protocol.UnknownServerError:        "join again without a member id",

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
 
@@ -75,8 +77,12 @@ func TestMemoryOfGroupsIsBounded(t *testing.T) {
 		t.Errorf("with memory: %v", code)
 	}
 	limit = 1 << 40
-	if code := join("a", maxGroupBytes); code != protocol.GroupMaxSizeReached {
+	if code := join("a", defaultGroupBytes); code != protocol.GroupMaxSizeReached {
 		t.Errorf("a group that is too large: %v", code)
+	}
+	e.metadata(&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: config.OffsetsTopic, Name: "max.message.bytes", Value: new("3000000")})
+	if code := join("d", 2*defaultGroupBytes); code != 0 {
+		t.Errorf("with larger records in %s: %v", config.OffsetsTopic, code)
 	}
 }
 
