@@ -47,8 +47,8 @@ const (
 type Streams struct {
 	In       io.Reader
 	Out, Err io.Writer
-	// InTTY is true if In is an interactive terminal.
-	InTTY bool
+	// InTTY and OutTTY are true if In and Out are an interactive terminal.
+	InTTY, OutTTY bool
 	// Env is the environment, each "NAME=value".
 	Env []string
 	// Program is the name that the program was invoked with, for commands that users

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 	"ottla/internal/client"
 	"ottla/internal/client/display"
 	"ottla/internal/client/sites"
+	"ottla/internal/config"
 	mirror "ottla/internal/mirror/link"
 )
 
@@ -24,6 +26,7 @@ func (a *App) mirrorStatus(l *link) *cobra.Command {
 		Aliases: []string{"list", "describe"},
 		Short:   "Show the state of both sites, and the next step",
 		Long: "Show which site is writable and has the clients, and the topics, lag and problems of each mirror.\n" +
+			"A terminal gets one line for the healthy topics of a large mirror; pipe the output to see each of them.\n" +
 			"The output ends with the next step, and what that would lose. The exit code is 1 if a problem needs you.",
 		Args:    usageArgs(cobra.MaximumNArgs(1)),
 		Example: example("ottla mirror status\nottla mirror status old --partitions"),
@@ -84,12 +87,16 @@ func (l *link) writeMirror(w io.Writer, s *sites.Advised, partitions bool) {
 		table = newTable("TOPIC", "STATE", "#PARTITION", "#LEADER", "#END", "#SOURCE-END", "#LAG-SECONDS", "#START", "#SOURCE-START")
 	}
 	var passing []string
+	summed := map[string]*topicSum{} // by state
+	sums := l.app.OutTTY && !partitions && len(s.Topics) > maxListedTopics
 	for _, t := range s.Topics {
 		records, seconds := t.Lag()
 		if problem, blocked := t.Problem(); problem != "" && !blocked {
 			passing = append(passing, "topic "+t.Name+", "+problem)
 		}
 		switch {
+		case sums && isHealthy(&t):
+			summed[string(t.State)] = summed[string(t.State)].add(&t)
 		case !partitions && t.State == mirror.Promoted:
 			table.row(t.Name, t.State, len(t.Cuts), "", "")
 		case !partitions:
@@ -104,6 +111,10 @@ func (l *link) writeMirror(w io.Writer, s *sites.Advised, partitions bool) {
 			}
 		}
 	}
+	for _, state := range slices.Sorted(maps.Keys(summed)) {
+		sum := summed[state]
+		table.row("("+client.CountOf(sum.topics, "healthy topic")+")", state, sum.partitions, sum.lag, fmt.Sprintf("%.1f", sum.seconds))
+	}
 	fmt.Fprintln(w)
 	table.write(w)
 	writeLines(w, "Problems", s.Problems())
@@ -115,6 +126,33 @@ func (l *link) writeMirror(w io.Writer, s *sites.Advised, partitions bool) {
 	}
 	fmt.Fprintln(w)
 	l.writeNextStep(w, s)
+}
+
+const (
+	// On a terminal, the healthy topics of a mirror with more than maxListedTopics are summed up.
+	maxListedTopics = 30
+	// healthyLag is in seconds.
+	healthyLag = 10
+)
+
+func isHealthy(t *mirror.Topic) bool {
+	return t.State == mirror.Promoted || t.State == config.Mirroring && len(t.Partitions) > 0 && !slices.ContainsFunc(t.Partitions, func(p mirror.Partition) bool {
+		return !p.Matches || p.Problem != "" || p.LagSeconds > healthyLag
+	})
+}
+
+// topicSum is the row of several topics.
+type topicSum struct {
+	topics, partitions int
+	lag                int64
+	seconds            float64
+}
+
+// add takes nil for an empty sum.
+func (s *topicSum) add(t *mirror.Topic) *topicSum {
+	s = cmp.Or(s, new(topicSum))
+	records, seconds := t.Lag()
+	return &topicSum{s.topics + 1, s.partitions + max(len(t.Partitions), len(t.Cuts)), s.lag + records, max(s.seconds, seconds)}
 }
 
 func (a *App) mirrorVerify(l *link) *cobra.Command {

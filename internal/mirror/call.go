@@ -26,6 +26,8 @@ type call struct {
 	// throttle is the pause that the source asks for. If it has refused, the response has no records.
 	throttle time.Duration
 	refused  bool
+	// inOrder means that the source has filled the response in the order of the parts.
+	inOrder bool
 }
 
 // part is a partition in a call.
@@ -36,15 +38,15 @@ type part struct {
 	got *kmsg.FetchResponseTopicPartition
 }
 
-func (c *call) run(ctx context.Context, src *source, leader int32) {
+func (c *call) run(ctx context.Context, src *source, leader int32, s *session) {
 	defer close(c.done)
-	resp, err := c.req.RequestWith(ctx, src.Broker(int(leader)))
+	f, err := s.fetch(ctx, src.Broker(int(leader)), c.req)
 	if err != nil {
 		c.err = src.unreachable(err)
 		return
 	}
-	c.err, c.throttle = refusal(resp.ErrorCode), throttleOf(resp)
-	for i, a := range protocol.JudgeFetch(c.req, resp) {
+	c.err, c.throttle, c.inOrder = refusal(f.resp.ErrorCode), throttleOf(f.resp), f.inOrder
+	for i, a := range f.answers {
 		c.parts[i].got, c.refused = a.Got, c.refused || a.Throttled()
 		if a.Verdict == protocol.FetchRecords {
 			c.bytes += int64(len(a.Got.RecordBatches))

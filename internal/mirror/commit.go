@@ -15,6 +15,7 @@ import (
 	"ottla/internal/coordinator"
 	"ottla/internal/group"
 	"ottla/internal/mirror/link"
+	"ottla/internal/protocol"
 	"ottla/internal/recordschema"
 	"ottla/internal/service"
 	"ottla/internal/xsync"
@@ -39,6 +40,8 @@ type committed struct {
 	// own has the groups that have read a topic here, and keep their positions in it.
 	own      map[string]string
 	problems map[string]string
+	// outdated is set if a coordinator has seen a later version of the mirror. A command then begins again.
+	outdated error
 }
 
 // commitGroups sets groups to their positions in topics, also backwards. status has the ends of those topics.
@@ -61,10 +64,18 @@ func (m *mirror) commitGroups(ctx context.Context, v view, groups link.Groups, t
 // advanceGroups commits the usable positions, which may be nil. Of the newest ones it takes only what skips
 // nothing: a group that was set back follows at once, and one without a position gets the first record. Left
 // without one, or below the first record, it would begin at the end.
-func (m *mirror) advanceGroups(ctx context.Context, v view, usable, newest link.Groups, status *link.Status) committed {
-	return m.moveGroups(ctx, v, newest, func(name string) ([]move, error) {
-		return safeMoves(name, usable[name], newest[name], status), nil
-	})
+func (m *mirror) advanceGroups(ctx context.Context, v view, earlier *forwarded, usable, newest link.Groups, status *link.Status) committed {
+	moves, due := map[string][]move{}, link.Groups{}
+	for name := range newest {
+		moves[name] = safeMoves(name, usable[name], newest[name], status)
+	}
+	earlier.due(v.version, moves)
+	for name := range moves {
+		due[name] = newest[name]
+	}
+	result := m.moveGroups(ctx, v, due, func(name string) ([]move, error) { return moves[name], nil })
+	earlier.note(moves, result)
+	return result
 }
 
 func safeMoves(name string, usable, newest link.Group, status *link.Status) (moves []move) {
@@ -137,7 +148,10 @@ func (m *mirror) moveGroups(ctx context.Context, v view, groups link.Groups, mov
 			c.own[name] = fmt.Sprintf("it has read %s in this cluster, so its offsets here no longer follow the source. "+
 				"If they should, stop it here and run 'ottla group delete-offsets GROUP --topic %s'", strings.Join(own[:min(len(own), 3)], ", "), own[0])
 		}
-		return nil
+		if errors.Is(err, protocol.InvalidUpdateVersion) {
+			c.outdated = err
+		}
+		return c.outdated
 	})
 	return c
 }
@@ -152,7 +166,7 @@ func (m *mirror) moveGroup(ctx context.Context, v view, name string, share bool,
 		} else {
 			own, err = m.askCoordinator(ctx, kindOffsets, m.mirroredOffsets(v, name, moves))
 		}
-		if err == nil || pause > 4*firstRetry || !xsync.Sleep(ctx, pause) {
+		if err == nil || errors.Is(err, protocol.InvalidUpdateVersion) || pause > 4*firstRetry || !xsync.Sleep(ctx, pause) {
 			return own, err
 		}
 	}

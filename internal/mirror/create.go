@@ -121,6 +121,7 @@ func (s *Service) check(ctx context.Context, v view, src *source, sv *survey, r 
 	groups := readGroups(ctx, v, src, r.Topics, false)
 	r.Groups, r.Obstacles = len(groups.offsets), slices.Concat(r.Obstacles, link.Lines("topic", sv.problems), link.Lines("group", groups.problems))
 	r.Notices = slices.Concat(link.Lines("topic", sv.notices), link.Lines("share group", groups.shareNotices()), groups.unmatched(v.Groups), s.notCopied(v, sv, r))
+	r.Notices = append(r.Notices, oldClientNotices(ctx, src)...)
 	checkQuotaRight(ctx, v, src, r)
 	if groups.unlisted != nil {
 		r.Obstacles = append(r.Obstacles, groups.unlisted.Error())
@@ -181,6 +182,23 @@ func (s *Service) notCopied(v view, sv *survey, r *link.Result) []string {
 		notices = append(notices, "the login for the source is stored unencrypted in this cluster's metadata log, unless all nodes have ottla.config.encryption.keys")
 	}
 	return notices
+}
+
+// oldestFetch is the first version of Fetch that Ottla serves, as Kafka does from 4.0 on.
+const oldestFetch = 4
+
+// oldClientNotices says how to find the clients that only the source can serve.
+func oldClientNotices(ctx context.Context, src *source) []string {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, src)
+	if err == nil && slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+		return k.ApiKey == kmsg.Fetch.Int16() && k.MinVersion >= oldestFetch
+	}) {
+		return nil
+	}
+	return []string{"the source may serve clients older than Kafka 2.1, and Ottla does not. From Kafka 3.7 on, the source's metric DeprecatedRequestsPerSec names " +
+		"their software. Before that, look for RequestsPerSec with Produce below version 3 or Fetch below version 4. Here, 'ottla client top' names those that try"}
 }
 
 // checkRead fetches nothing from each topic. Any broker of the source checks the rights first.

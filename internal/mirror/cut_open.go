@@ -179,5 +179,5 @@ func (m *mirror) openCut(ctx context.Context, v view, c *link.Command, r *link.R
 	result := m.commitGroups(ctx, v, cut.Groups, topics, m.gather(ctx, v, topics, false))
 	r.Groups, r.CutAt = len(cut.Groups), new(time.UnixMilli(cut.AtMs))
 	r.Obstacles, r.Notices = link.Lines("group", result.problems), append(r.Notices, link.Lines("group", result.own)...)
-	return nil
+	return result.outdated
 }

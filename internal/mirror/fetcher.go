@@ -25,7 +25,7 @@ const (
 	longThrottle    = 2 * time.Second
 	// fetchWait is how long the source holds a fetch without records.
 	fetchWait = 500 * time.Millisecond
-	// fetchInterval is the least time between two small fetches of up to 500 partitions. Each names
+	// fetchInterval is the least time between two small fetches of up to 500 partitions. Each visits
 	// all of them, so fewer and larger ones cost both sides less.
 	fetchInterval = 10 * time.Millisecond
 )
@@ -40,6 +40,8 @@ type fetcher struct {
 	// routes has those first that have waited longest, because the source fills a response in that order.
 	routes   []*route
 	maxBytes int64
+	// session belongs to the call that is running.
+	session session
 	// ahead was sent before the last response was appended, so that a backlog keeps the link busy.
 	ahead *call
 	// refusedFor is how long the source has answered only with throttle times.
@@ -254,7 +256,7 @@ func (f *fetcher) send(ctx context.Context, v view, src *source, following map[*
 		return nil
 	}
 	c := &call{req: req, parts: parts, sent: f.now(), done: make(chan struct{})}
-	go c.run(ctx, src, f.leader)
+	go c.run(ctx, src, f.leader, &f.session)
 	return c
 }
 
@@ -266,7 +268,7 @@ func (f *fetcher) moveBack(served map[*route]int64) {
 
 // deliver passes a response to the routes.
 func (f *fetcher) deliver(ctx context.Context, v view, c *call) {
-	first := true // the source owes records only to the first partition that has any
+	first := c.inOrder // the source owes records only to the first partition that has any
 	for _, p := range c.parts {
 		r, hasTurn := p.route, first
 		first = first && (p.got == nil || len(p.got.RecordBatches) == 0)

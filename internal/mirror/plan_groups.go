@@ -21,7 +21,10 @@ func (m *mirror) planGroups(ctx context.Context, v view, src *source, topics []s
 		return err
 	}
 	status := m.gather(ctx, v, topics, false) // after the offsets, as in followGroups
-	result := m.advanceGroups(ctx, v, nil, groups.offsets, status)
+	result := m.advanceGroups(ctx, v, new(forwarded), nil, groups.offsets, status)
+	if result.outdated != nil {
+		return result.outdated
+	}
 	own := result.own
 	maps.Copy(groups.problems, result.problems)
 	if err := groups.checkStarts(ctx, src, status); err != nil {

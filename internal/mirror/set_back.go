@@ -5,6 +5,7 @@ package mirror
 // good if the new side has never seen them.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,7 +88,7 @@ func (m *mirror) setBack(ctx context.Context, v view, c *link.Command, r *link.R
 	}
 	result := m.commitGroups(ctx, v, c.Positions, r.Topics, status)
 	if len(result.problems) > 0 {
-		return errors.New(link.Lines("group", result.problems)[0])
+		return cmp.Or(result.outdated, errors.New(link.Lines("group", result.problems)[0]))
 	}
 	r.Notices, r.Done = link.Lines("group", result.own), true
 	return nil

@@ -47,6 +47,7 @@ type syncer struct {
 
 	snapshots snapshots
 	seen      seenStarts
+	forwarded forwarded
 	// These watch the groups of the topics that are mirrored, and of those that are promoted.
 	commits, lateCommits commitWatch
 }
@@ -152,7 +153,7 @@ func (s *syncer) followGroups(ctx context.Context, v view, src *source) {
 	if v.Consistent {
 		s.followCut(groups, began)
 	}
-	result := s.advanceGroups(ctx, v, s.snapshots.groups(), groups.offsets, status)
+	result := s.advanceGroups(ctx, v, &s.forwarded, s.snapshots.groups(), groups.offsets, status)
 	maps.Copy(groups.problems, result.problems)
 	s.followSite(ctx, src, groups, s.noteGroups(ctx, groups))
 	s.noteUsable(groups)
@@ -164,7 +165,8 @@ func (s *syncer) followGroups(ctx context.Context, v view, src *source) {
 		notices = append(notices, held.text)
 	}
 	s.Problems, s.Notices = append(s.Problems, problems...), append(s.Notices, notices...)
-	s.LastSeen = slices.Concat(problems, notices, link.Lines("group", unused(groups.offsets, s.snapshots.groups())))
+	waiting := unused(groups.offsets, s.snapshots.groups())
+	s.GroupsWaiting, s.LastSeen = len(waiting), slices.Concat(problems, notices, link.Lines("group", waiting))
 	s.followStarts(ctx, v, groups, status)
 }
 

@@ -158,6 +158,9 @@ func (m *mirror) planUndoneTails(ctx context.Context, v view, src *source, r *li
 	r.Notices = append(r.Notices, link.Lines("topic", trimmed)...)
 	if r.Obstacles = link.Lines("topic", waiting); len(r.Obstacles) == 0 {
 		result := m.commitGroups(ctx, v, groups, topics, status)
+		if result.outdated != nil {
+			return result.outdated
+		}
 		r.Obstacles, r.Notices = link.Lines("group", result.problems), append(r.Notices, link.Lines("group", result.own)...)
 	}
 	r.Done = len(r.Obstacles) == 0

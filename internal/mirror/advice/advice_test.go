@@ -49,6 +49,8 @@ var facts = []map[string]func(s state){{
 	"cut":          func(s state) { s.Consistent, s.Sync.CutAt = true, new(time.Time) },
 	"no-cut":       func(s state) { s.Consistent = true },
 	"cut-unusable": func(s state) { s.Consistent, s.Sync.CutAt, s.sites.CutUnusable = true, new(time.Time), "copied anew" },
+	"no-offsets":   func(s state) { s.Sync.GroupsAt = nil },
+	"new-group":    func(s state) { s.Sync.GroupsWaiting = 1 },
 	"foreign":      func(s state) { s.sites.Foreign = true },
 }, {
 	"probe":        func(s state) { s.sites.Here.Own = own(1) },
@@ -86,7 +88,7 @@ var facts = []map[string]func(s state){{
 
 func stateOf(t *testing.T, names string) state {
 	s := state{&link.Status{Name: "m"}, &link.Sites{Contact: link.Answers, Unpaired: map[string]link.Unpaired{}}}
-	s.Sync = &link.Sync{Sites: s.sites}
+	s.Sync = &link.Sync{Sites: s.sites, GroupsAt: new(time.Time)}
 	for _, name := range []string{"orders", "stock"} {
 		s.Topics = append(s.Topics, link.Topic{Name: name, State: config.Mirroring, Partitions: []link.Partition{{Matches: true}}})
 	}
@@ -113,7 +115,7 @@ func brief(step Step) string {
 func TestNext(t *testing.T) {
 	for want, states := range map[string][]string{
 		"none":   {"", "cut", "foreign", "readers-here readers-there", "topic-promoted", "topic-promoted writers-here", "promoted foreign"},
-		"wait":   {"no-cut", "just-silent", "opening", "opening silent", "failed-over silent", "failed-over outdated", "failed-over leaderless"},
+		"wait":   {"no-cut", "no-offsets", "new-group", "just-silent", "opening", "opening silent", "failed-over silent", "failed-over outdated", "failed-over leaderless"},
 		"repair": {"refuses", "failed-over refuses", "blocked", "clash", "topic-promoted was-used recreated"},
 		"stop_clients": {
 			"failed-over writers-here writers-there", "failed-over was-used readers-there", "failed-over readers-here readers-there",

@@ -143,6 +143,8 @@ func (s state) copying() Step {
 		return wait("The mirror is catching up with %s.", list(behind))
 	case s.Consistent && (s.Sync.CutAge() > behindAfter || s.sites.CutUnusable != ""):
 		return wait("The mirror has no recent consistent cut yet.")
+	case !s.Consistent && (s.Sync.GroupsAt == nil || s.Sync.GroupsWaiting > 0):
+		return wait("The offsets of some groups have not arrived yet.")
 	}
 	step := Step{Code: None, Do: "Nothing needs you.", Why: "This cluster follows the source."}
 	if users := s.Sync.MissingUsers; len(users) > 0 { // no fault of the mirror: its own login is often among them

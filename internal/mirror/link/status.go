@@ -26,6 +26,8 @@ type Sync struct {
 	// Groups counts those whose offsets were copied at GroupsAt.
 	Groups   int        `json:"groups"`
 	GroupsAt *time.Time `json:"groups_copied_at,omitempty"`
+	// GroupsWaiting counts the groups of the source whose offsets have not been copied yet.
+	GroupsWaiting int `json:"groups_waiting,omitempty"`
 	// CutAt is the time of the newest consistent cut that has arrived whole.
 	CutAt         *time.Time `json:"consistent_cut_at,omitempty"`
 	CutAgeSeconds float64    `json:"consistent_cut_age_seconds,omitempty"`

@@ -39,6 +39,7 @@ func Main() int {
 		Out:      os.Stdout,
 		Err:      os.Stderr,
 		InTTY:    isTerminal(os.Stdin),
+		OutTTY:   isTerminal(os.Stdout),
 		Env:      os.Environ(),
 		Program:  program(os.Args[0]),
 		ReadFile: os.ReadFile,

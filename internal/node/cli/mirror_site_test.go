@@ -25,6 +25,7 @@ import (
 // site is a cluster of one node with all services, on one side of a mirror.
 type site struct {
 	*testing.T
+	terminal  bool
 	node      node.Node
 	data, url string
 	// flags end each command.
@@ -95,7 +96,7 @@ func (s *site) ask(line string) string {
 	}
 	line, input, _ := strings.Cut(line, " < ")
 	write := func(name string, content []byte) error { return os.WriteFile(name, content, 0o600) }
-	code, out, errs := call(s.T, cli.Streams{In: strings.NewReader(input), WriteFile: write, Env: s.env}, strings.Fields(line+s.flags)...)
+	code, out, errs := call(s.T, cli.Streams{In: strings.NewReader(input), WriteFile: write, Env: s.env, OutTTY: s.terminal}, strings.Fields(line+s.flags)...)
 	return fmt.Sprint(errs, out, " exit ", code)
 }
 
