@@ -45,7 +45,7 @@ func (n *Node) findings() []health.Finding {
 	id, img, cfg := n.static.NodeID, n.controller.Image(), n.config.Load()
 	var all []health.Finding
 	if n.staleness() < api.Stale {
-		all = controller.SickWarnings(img)
+		all = append(controller.SickWarnings(img), controller.RackWarnings(img)...)
 	}
 	all = slices.Concat(all,
 		n.fullDiskWarnings(),

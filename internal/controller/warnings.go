@@ -2,6 +2,8 @@ package controller
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"ottla/internal/config"
 	"ottla/internal/health"
@@ -42,6 +44,31 @@ var sicknesses = map[metadata.Cause]struct {
 func SickWarnings(img *metadata.Image) (warnings []health.Finding) {
 	for b, s := range img.SickBrokers() {
 		warnings = append(warnings, sickWarning(b.ID, s, b.Fenced))
+	}
+	return warnings
+}
+
+// RackWarnings names the racks whose brokers are all down, while another rack works. A rack of
+// one broker is left out, because its restart says nothing of the rack.
+func RackWarnings(img *metadata.Image) (warnings []health.Finding) {
+	down, works := map[string][]int32{}, map[string]bool{}
+	for b := range img.Brokers() {
+		switch {
+		case b.Rack == nil:
+		case b.Fenced:
+			down[*b.Rack] = append(down[*b.Rack], b.ID)
+		default:
+			works[*b.Rack] = true
+		}
+	}
+	for _, rack := range slices.Sorted(maps.Keys(down)) {
+		if len(down[rack]) > 1 && len(works) > 0 && !works[rack] {
+			warnings = append(warnings, health.Finding{
+				Code:    health.RackDown,
+				Message: fmt.Sprintf("all brokers of the rack %.100q are down (%s)", rack, health.Nodes("broker", down[rack])),
+				Remedy:  "check the power and the network of that rack before you drain its brokers",
+			})
+		}
 	}
 	return warnings
 }

@@ -30,12 +30,13 @@ func (r *restorer) planCluster() error {
 	r.records = append(slices.Collect(r.point.Image.Records()), producerIDs,
 		&metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: config.RetentionPaused, Value: new("true")})
 	r.addBrokers()
+	place := placer{Plan: r.Plan}
 	for n, k := range r.point.Keys() {
 		part := r.point.Partitions[k]
 		if part.LeaderEpoch > math.MaxInt32-2*raft.EpochGap {
 			return errors.New("the leader epochs are too high for another restore")
 		}
-		if r.addPartition(k, r.Plan.replicas(n, part.Replicas), part.LeaderEpoch+raft.EpochGap) {
+		if r.addPartition(k, place.replicas(n, part.Replicas), part.LeaderEpoch+raft.EpochGap) {
 			r.own = append(r.own, k)
 		}
 	}
@@ -45,7 +46,7 @@ func (r *restorer) planCluster() error {
 		}
 	}
 	if len(r.tiered) > 0 {
-		r.addCatalog()
+		r.addCatalog(place.replicas(0, safeReplicas))
 	}
 	if r.img, _, err = metadata.Empty().Replace(r.records, 0, 0); err == nil {
 		r.records = slices.Collect(r.img.Records())
@@ -91,9 +92,9 @@ func (r *restorer) addPartition(k extent.Key, replicas []int32, leaderEpoch int3
 
 func (r *restorer) catalogID() metadata.UUID { return r.Plan.id("catalog") }
 
-func (r *restorer) addCatalog() {
+func (r *restorer) addCatalog(replicas []int32) {
 	r.records = append(r.records, &metadata.TopicRecord{Name: metadata.TierTopic, TopicID: r.catalogID()})
-	r.addPartition(extent.Key{TopicID: r.catalogID()}, r.Plan.replicas(0, safeReplicas), 0)
+	r.addPartition(extent.Key{TopicID: r.catalogID()}, replicas, 0)
 	catalog := config.Internal(metadata.TierTopic)
 	for _, c := range catalog.ConfigsOf(catalog.Shape(r.Config)) {
 		r.configure(metadata.TierTopic, c[0], c[1])

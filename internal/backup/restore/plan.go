@@ -29,6 +29,8 @@ type Plan struct {
 	SeparateDir bool
 	// Brokers get the replicas. They are sorted.
 	Brokers []int32
+	// Racks has the rack of each of the brokers, or is empty.
+	Racks []string
 	// Seed is random. The new ids are derived from it.
 	Seed [16]byte
 	// Scanned names the old cluster if it is restored without a point. Point then has the time of
@@ -84,7 +86,7 @@ func (p Plan) check(cfg *config.Broker) error {
 	case cfg.Standalone() && (!first || len(cfg.Controllers) == 0 && !slices.Equal(p.Brokers, []int32{cfg.NodeID})):
 		return fmt.Errorf("the plan is for the brokers %v, but node %d is configured to run alone: give it controller.quorum.voters", p.Brokers, cfg.NodeID)
 	}
-	return nil
+	return p.checkRack(cfg)
 }
 
 func (p Plan) voter() raft.ReplicaKey {
@@ -94,17 +96,23 @@ func (p Plan) voter() raft.ReplicaKey {
 	return raft.ReplicaKey{NodeID: p.First, DirectoryID: p.dirID(p.First, 0)}
 }
 
-// planVersion changes when the same plan would give other folders.
-const planVersion = 1
+// The version changes when the same plan would give other folders. A plan without racks keeps the first.
+const planVersion, planWithRacks = 1, 2
 
 // String returns the plan as one word with a checksum.
 func (p Plan) String() string {
 	b := kbin.AppendBool(kbin.AppendUuid([]byte{planVersion}, p.Seed), p.SeparateDir)
+	if len(p.Racks) > 0 {
+		b[0] = planWithRacks
+	}
 	for _, n := range []int64{p.Point.Series.Number, int64(p.Point.Series.Random), p.Point.Number, p.Point.Time, int64(p.First), int64(len(p.Brokers))} {
 		b = kbin.AppendVarlong(b, n)
 	}
 	for _, id := range p.Brokers {
 		b = kbin.AppendVarint(b, id)
+	}
+	for _, rack := range p.Racks {
+		b = kbin.AppendCompactString(b, rack)
 	}
 	b = p.appendChoices(b)
 	return base64.RawURLEncoding.EncodeToString(kbin.AppendUint32(b, point.Checksum(b)))
@@ -137,12 +145,15 @@ func (p *Plan) readChoices(r *kbin.Reader) {
 func ParsePlan(text string) (p Plan, _ error) {
 	b, _ := base64.RawURLEncoding.DecodeString(text) // the comparison finds all errors
 	r := kbin.Reader{Src: b}
-	r.Int8()
+	version := r.Int8()
 	p.Seed, p.SeparateDir = r.Uuid(), r.Bool()
 	p.Point = point.Name{Series: point.Series{Number: r.Varlong(), Random: uint64(r.Varlong())}, Number: r.Varlong(), Time: r.Varlong()}
 	p.First = r.Varint()
 	for n := r.Varint(); n > 0 && r.Ok(); n-- {
 		p.Brokers = append(p.Brokers, r.Varint())
+	}
+	for i := 0; version == planWithRacks && i < len(p.Brokers); i++ {
+		p.Racks = append(p.Racks, r.CompactString())
 	}
 	p.readChoices(&r)
 	if p.String() != text {
@@ -160,11 +171,3 @@ func (p Plan) id(format string, args ...any) metadata.UUID {
 
 // dirID is the id of a node's folder.
 func (p Plan) dirID(node int32, folder int) metadata.UUID { return p.id("folder %d %d", node, folder) }
-
-// replicas places the n-th partition. Leaders take turns, and so do the followers of each.
-func (p Plan) replicas(n int, wanted int32) []int32 {
-	first := n % len(p.Brokers)
-	others := slices.Concat(p.Brokers[first+1:], p.Brokers[:first])
-	shift := n / len(p.Brokers) % max(len(others), 1)
-	return slices.Concat(p.Brokers[first:first+1], others[shift:], others[:shift])[:min(int(wanted), len(p.Brokers))]
-}

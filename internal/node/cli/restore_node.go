@@ -154,6 +154,9 @@ func (r restoredNode) write(w io.Writer, program string, o *restore.Options) {
 	if len(r.Tiered) > 0 {
 		fmt.Fprintf(w, "tiered      %s; this node copies %s in the bucket\n", someOf(r.Tiered), display.Size(r.BucketBytes))
 	}
+	if o.Config.Rack != nil && len(o.Plan.Racks) == 0 && len(o.Plan.Brokers) > 3 {
+		fmt.Fprintln(w, "racks       not known, so a partition may have several replicas in one rack; see --broker-racks")
+	}
 	if len(r.Fewer) > 0 {
 		fmt.Fprintf(w, "replicas    fewer than before for %s\n", someOf(r.Fewer))
 	}

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"ottla/internal/backup/point"
 	"ottla/internal/backup/restore"
 	"ottla/internal/cli"
+	"ottla/internal/config"
 	"ottla/internal/objstore"
 	"ottla/internal/tier/extent"
 )
@@ -58,6 +60,9 @@ func (f *restoreFlags) draft(source storedCluster, o *restore.Options) (restore.
 	var seed [16]byte
 	_, _ = rand.Read(seed[:]) // it never fails
 	plan, err := restore.NewPlan(o.Config, name, f.brokers, seed)
+	if err == nil && f.racks != nil {
+		err = f.setRacks(&plan, o.Config)
+	}
 	if err != nil {
 		return restore.Plan{Point: name}, cli.Usagef("%w", err)
 	}
@@ -65,10 +70,22 @@ func (f *restoreFlags) draft(source storedCluster, o *restore.Options) (restore.
 	return plan, nil
 }
 
+func (f *restoreFlags) setRacks(plan *restore.Plan, cfg *config.Broker) error {
+	byID := map[int32]string{}
+	for text, rack := range f.racks {
+		id, err := strconv.ParseInt(text, 10, 32)
+		if err != nil {
+			return fmt.Errorf("--broker-racks has the form 1=zone-a,2=zone-b, but %.40q is no broker's id", text)
+		}
+		byID[int32(id)] = rack
+	}
+	return plan.SetRacks(byID, cfg)
+}
+
 // continues tells whether the flags agree with a plan. A time like -2h means another point by now.
 func (f *restoreFlags) continues(plan, draft restore.Plan, o *restore.Options) bool {
 	return (f.at == "" || f.at == "now" || f.at[0] == '-' || draft.Point == plan.Point) &&
-		(f.brokers == nil || slices.Equal(slices.Sorted(slices.Values(f.brokers)), plan.Brokers)) &&
+		(f.brokers == nil || slices.Equal(slices.Sorted(slices.Values(f.brokers)), plan.Brokers)) && (f.racks == nil || slices.Equal(draft.Racks, plan.Racks)) &&
 		(f.only == nil || plan.Selects(f.only, o.Config)) && (!f.allowLoss || plan.AllowLoss) && (!f.withoutPoints || plan.Scanned != "")
 }
 

@@ -77,6 +77,9 @@ func TestRestoreOfANode(t *testing.T) {
 	o.want("restore $URL --data $DIR/new --plan AQID", 2, "is not a plan")
 	o.want("restore $URL --data $DIR/new --brokers 1,2", 2, "--broker-ids")
 	o.want("restore $URL --data $DIR/new --broker-ids 1,2", 2, "to run alone")
+	o.want("restore $URL --data $DIR/new --broker-racks one=a", 2, "is no broker's id")
+	o.want("restore $URL --data $DIR/new --broker-racks 1=a --set broker.rack=b", 2, "not its broker.rack")
+	o.want("restore $URL --data $DIR/new --broker-racks 1=a --set broker.rack=a --dry-run", 0, "Nothing was changed")
 	o.want("restore $URL --data $DIR/new --dry-run", 0, "Nothing was changed")
 	if _, err := os.Stat(filepath.Join(o.dir, "new")); err == nil {
 		t.Fatal("the folder was created")
