@@ -101,6 +101,7 @@ func (p *applier) apply(ctx context.Context, m *manifest.Manifest) error {
 	if o.Unattended {
 		return p.applyUnattended(ctx, m, o)
 	}
+	o.Progress = newProgressBar(p.app.Err).ofManifest
 	plan, err := manifest.NewPlan(ctx, m, o)
 	if err != nil {
 		return err

@@ -33,7 +33,9 @@ func (a *App) export() *cobra.Command {
 		defer cl.Close()
 		defer l.close()
 		registry := func() (*sr.Client, error) { return l.openForExport(cmd.Context()) }
-		m, failures := manifest.Export(cmd.Context(), manifest.Options{Client: cl, Registry: registry, Timeout: l.timeout, Self: l.userName()})
+		m, failures := manifest.Export(cmd.Context(), manifest.Options{
+			Client: cl, Registry: registry, Timeout: l.timeout, Self: l.userName(), Progress: newProgressBar(a.Err).ofManifest,
+		})
 		for _, note := range m.Notes() {
 			a.Notef("ottla: %s", note)
 		}

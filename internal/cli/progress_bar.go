@@ -28,7 +28,11 @@ func newProgressBar(out io.Writer) *progressBar {
 	return b
 }
 
-func (b *progressBar) show(done, total int64) {
+// show is count for offsets.
+func (b *progressBar) show(done, total int64) { b.count(done, total, "offset") }
+
+// count shows how many things of a kind are done.
+func (b *progressBar) count(done, total int64, kind string) {
 	const cells = 30
 	pause := 10 * time.Second
 	if b.terminal {
@@ -38,12 +42,21 @@ func (b *progressBar) show(done, total int64) {
 		return
 	}
 	b.last = time.Now()
-	line := fmt.Sprintf("[%-*s] %3d%%  %d of %s", cells, strings.Repeat("#", int(cells*done/total)), 100*done/total, done, client.CountOf(total, "offset"))
+	line := fmt.Sprintf("[%-*s] %3d%%  %d of %s", cells, strings.Repeat("#", int(cells*done/total)), 100*done/total, done, client.CountOf(total, kind))
 	if b.terminal {
-		b.width = len(line)
-		fmt.Fprint(b.out, line, "\r")
+		b.width = max(b.width, len(line))
+		fmt.Fprintf(b.out, "%-*s\r", b.width, line)
 	} else {
 		fmt.Fprintln(b.out, line)
+	}
+}
+
+// ofManifest is a manifest.Options.Progress. It leaves the line empty between two kinds of work.
+func (b *progressBar) ofManifest(done, total int, kind string) {
+	if done < total {
+		b.count(int64(done), int64(total), kind)
+	} else {
+		b.erase()
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"net"
 	"slices"
 	"strings"
@@ -35,6 +36,9 @@ type Options struct {
 	// Resize changes the replication factor of a topic. Unattended needs none.
 	Resize func(ctx context.Context, topic string, replicas int, dryRun bool) error
 
+	// Progress is told how many things of a kind, such as "subject", are done. It may be nil.
+	Progress func(done, total int, kind string)
+
 	// Prune deletes what a section of the manifest does not list.
 	Prune bool
 	// PrunePrefixes, if there are any, limit that to the names that begin with one of them.
@@ -45,6 +49,23 @@ type Options struct {
 	Unattended bool
 	// Brokers is how many must run before Startup creates a topic, so that each gets its share.
 	Brokers int
+}
+
+// counted iterates over items, and reports the progress.
+func counted[T any](o Options, kind string, items []T) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		report := o.Progress
+		if report == nil {
+			report = func(int, int, string) {}
+		}
+		defer report(len(items), len(items), kind)
+		for i, item := range items {
+			report(i, len(items), kind)
+			if !yield(item) {
+				return
+			}
+		}
+	}
 }
 
 // The actions of a Change.
@@ -196,7 +217,7 @@ func (p *Plan) estimate(ctx context.Context) {
 
 // validate ends when the cluster does not answer, or each step would wait for its timeout.
 func (p *Plan) validate(ctx context.Context) {
-	for _, s := range p.steps {
+	for s := range counted(p.options, "check", p.steps) {
 		err := s.run(ctx, true)
 		if err == nil {
 			continue
@@ -369,7 +390,7 @@ func (p *Plan) Execute(ctx context.Context) error {
 	if err := p.Err(); err != nil || len(p.steps) == 0 {
 		return err
 	}
-	for _, s := range p.steps {
+	for s := range counted(p.options, "step", p.steps) {
 		if err := s.run(ctx, false); err != nil {
 			if ctx.Err() != nil {
 				err = errors.New("the run was interrupted, so this change may have been made: the next run does the rest")

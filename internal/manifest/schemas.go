@@ -150,7 +150,7 @@ func (m *Manifest) exportSchemas(ctx context.Context, o Options) error {
 		m.Cluster.SchemaCompatibility = level
 	}
 	m.Schemas = section[Subject]{}
-	for _, name := range slices.Sorted(slices.Values(names)) {
+	for name := range counted(o, "subject", slices.Sorted(slices.Values(names))) {
 		s, err := readSubject(ctx, registry, name, level)
 		if err != nil {
 			return fmt.Errorf("subject %s: %w", name, err)

@@ -53,7 +53,7 @@ func (p *Plan) compareSchemas(ctx context.Context) error {
 			s.subjects[subject.Subject] = append(s.subjects[subject.Subject], &version{Schema: schema, subject: subject.Subject, index: i})
 		}
 	}
-	for _, subject := range p.manifest.Schemas {
+	for subject := range counted(p.options, "subject", p.manifest.Schemas) {
 		if err := cmp.Or(s.compareLevel(ctx, subject.Subject, subject.Compatibility), s.lookUp(ctx, s.subjects[subject.Subject])); err != nil {
 			return fmt.Errorf("subject %s: %w", subject.Subject, err)
 		}
