@@ -43,8 +43,8 @@ func TestOneKillFencesOneBroker(t *testing.T) {
 	if n := c.Fencings(); n != 2 {
 		t.Errorf("%d fencings after a controlled shutdown, want 2:\n%s", n, c.log())
 	}
-	if n := c.Logged("\n"); n > 150 {
-		t.Errorf("%d log lines", n)
+	if n := c.Logged("\n") - c.Logged("event=topic_created"); n > 150 {
+		t.Errorf("%d log lines, besides one for each new topic", n)
 	}
 }
 
