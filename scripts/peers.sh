@@ -15,7 +15,7 @@
 # Those forms add Azurite from npm, pinned by internal/testkit/s3test/azurite.
 #
 # The argument "short" installs only what `make check` uses.
-# The long and full forms and the argument "migration" add Apache Kafka 3.9 and 4.3.
+# The long and full forms and the argument "migration" add Apache Kafka 3.9 and 4.3, and the JMX exporter.
 # They also add Debian's MIT Kerberos.
 # The long and full forms and the argument "cloud" add the XFS tools.
 # The long and full forms and the argument "conformance" add Apache Kafka's own tests.
@@ -169,7 +169,7 @@ if system java default-jdk-headless && system javac default-jdk-headless && syst
   esac
   case "${OTTLA_TEST:-}-${1:-}" in
     long-* | full-* | *-migration)
-      for release in kafka-3.9 kafka-4.3; do part "$release" "interop/migration/$release/pom.xml" install_java; done
+      for peer in kafka-3.9 kafka-4.3 jmx-exporter; do part "$peer" "interop/migration/$peer/pom.xml" install_java; done
       ;;
   esac
 fi

@@ -122,6 +122,7 @@ type Node struct {
 	previousEpoch int64
 	epoch         int64 // the broker epoch, once registered
 	caughtUp      bool  // owned by publish
+	monitoredFrom int64 // the offset of the metadata when monitored was set
 
 	stop       context.CancelFunc // stops the background goroutines
 	background sync.WaitGroup

@@ -161,6 +161,7 @@ func (n *Node) offlinePaths() []string {
 func (n *Node) exposeMetrics() {
 	n.watchBudgets()
 	monitoring.Logs{Host: &n.host}.ServeFirstRecords()
+	n.monitoredFrom = n.controller.Image().Offset
 	n.monitored.Store(&monitoring.Node{
 		Broker: n.static.BrokerRole, Controller: n.static.ControllerRole, Quotas: n.quotas, Telemetry: n.handler.Telemetry,
 		Tier: n.tier, Bucket: func() *health.Bucket { return n.describeBucket(nil) },

@@ -11,7 +11,7 @@ import (
 	"ottla/internal/protocol"
 )
 
-// wantSums compares gauges, each added up over the running nodes. Of those with a topic it takes only t.
+// wantSums compares series, each added up over the running nodes. Of those with a topic it takes only t.
 func (r *replicaSet) wantSums(incident string, want map[string]float64) {
 	r.Helper()
 	r.settle()
@@ -24,7 +24,7 @@ func (r *replicaSet) wantSums(incident string, want map[string]float64) {
 		for _, f := range families {
 			for _, m := range f.GetMetric() {
 				if labels := m.GetLabel(); len(labels) == 0 || labels[len(labels)-1].GetName() != "topic" || labels[len(labels)-1].GetValue() == "t" {
-					sums[f.GetName()] += m.GetGauge().GetValue()
+					sums[f.GetName()] += m.GetGauge().GetValue() + m.GetCounter().GetValue()
 				}
 			}
 		}
@@ -59,7 +59,8 @@ func TestSeriesAddUpAsInKafka(t *testing.T) {
 		r.awaitISR(2, 3)
 		r.wantSums("a dead broker", map[string]float64{
 			"kafka_brokers": 2, "kafka_topic_partitions": 1, "kafka_topic_partition_under_replicated_partition": 1, "kafka_cluster_partition_underreplicated": 1,
-			"kafka_cluster_partition_atminisr": 1, "kafka_cluster_partition_underminisr": 0, "kafka_server_replicamanager_atminisrpartitioncount": 1,
+			"kafka_cluster_partition_atminisr": 1, "kafka_cluster_partition_underminisr": 0, "kafka_server_replicamanager_isrshrinks_total": 0,
+			"kafka_server_replicamanager_atminisrpartitioncount": 1,
 		})
 		r.stop(2)
 		r.awaitISR(3)
@@ -71,6 +72,13 @@ func TestSeriesAddUpAsInKafka(t *testing.T) {
 			"kafka_brokers": 0, "kafka_topic_partitions": 1, "kafka_topic_partition_leader": -1,
 			"kafka_controller_kafkacontroller_offlinepartitionscount": 1, "kafka_controller_kafkacontroller_preferredreplicaimbalancecount": 1,
 		})
+		r.configure(kmsg.ConfigResourceTypeTopic, "t", "unclean.leader.election.enable", "true")
+		r.start(1)
+		r.await("an unclean election", func() bool { return r.state().Leader == 1 })
+		r.wantSums("an unclean election", map[string]float64{"kafka_controller_controllerstats_uncleanleaderelections_total": 1})
+		r.stop(9)
+		r.start(9)
+		r.wantSums("a restart of the controller", map[string]float64{"kafka_controller_controllerstats_uncleanleaderelections_total": 0})
 	})
 }
 

@@ -24,6 +24,9 @@ func (n *Node) publish(img *metadata.Image, delta *metadata.Delta) {
 		n.changes.add(delta, n.env.Elapsed())
 	}
 	if !n.static.BrokerRole {
+		if n.monitored.Load() != nil && img.Offset > n.monitoredFrom { // a replay has elections of long ago
+			n.metrics.UncleanElections.Add(int64(delta.UncleanElections()))
+		}
 		n.reconfigure(img, delta)
 		return
 	}

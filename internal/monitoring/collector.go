@@ -202,7 +202,7 @@ func (c *Collector) collect(out output) {
 	if n.Quorum != nil {
 		s.quorum(n.Quorum())
 	}
-	if n.Transactions != nil {
+	if n.Transactions != nil && n.Broker {
 		s.transactions(n.Transactions())
 	}
 	if n.Delays != nil {
@@ -346,7 +346,7 @@ func (s *scrape) topic(t *metrics.Topic, labels ...string) {
 		{"messagesin", "Records that were written.", &t.MessagesIn},
 		{"totalproducerequests", "Partitions that were asked to be written to.", &t.ProduceRequests},
 		{"totalfetchrequests", "Partitions that were asked to be read from.", &t.FetchRequests},
-		{"failedproducerequests", "Writes to partitions that were refused.", &t.FailedProduce},
+		{"failedproducerequests", "Writes to partitions that were refused, except for their size or for want of leadership.", &t.FailedProduce},
 		{"failedfetchrequests", "Reads from partitions that were refused.", &t.FailedFetch},
 	} {
 		s.counter("kafka_server_brokertopicmetrics_"+c.name+"_total", c.help, c.of.Load(), labels...)
@@ -371,7 +371,9 @@ func (s *scrape) dirs() {
 	partitions, parts := s.Storage.Damaged()
 	s.gauge("ottla_log_damaged_partitions", "Partitions of which records are known to be damaged or missing on disk, or that cannot be opened.", float64(partitions))
 	s.gauge("ottla_log_damaged_ranges", "Ranges of offsets that are known to be damaged or missing on disk.", float64(parts))
-	s.gauge("kafka_log_logmanager_offlinelogdirectorycount", "Log dirs that failed.", float64(s.LogDirs-len(dirs)))
+	if offline := s.LogDirs - len(dirs); s.Broker || offline > 0 { // Kafka's controllers lack the series
+		s.gauge("kafka_log_logmanager_offlinelogdirectorycount", "Log dirs that failed.", float64(offline))
+	}
 }
 
 // disk emits the process's disk I/O counters.

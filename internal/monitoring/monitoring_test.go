@@ -169,7 +169,7 @@ func TestQuorum(t *testing.T) {
 
 // Each metric of transactions has its own name.
 func TestTransactionMetrics(t *testing.T) {
-	node := &Node{Metrics: new(metrics.Metrics), Transactions: func() txn.Metrics {
+	node := &Node{Broker: true, Metrics: new(metrics.Metrics), Transactions: func() txn.Metrics {
 		return txn.Metrics{Hanging: 1, Unverified: 2, IDs: 3, Bytes: 4, Open: 5, Committed: 6, Aborted: 7, TimedOut: 8, HangingEnded: 9, MarkerRetries: 10}
 	}}
 	_, text := get(testHandler(t, node), "/metrics", "192.0.2.7:5")

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 
 	"ottla/internal/config"
@@ -41,19 +42,19 @@ func (p *Partition) Append(records []byte, o AppendOptions) (storage.Appended, e
 func (p *Partition) AppendInEpoch(leaderEpoch int32, records []byte, o AppendOptions) (storage.Appended, error) {
 	epoch, err := p.beginAppend(leaderEpoch, o.Acks, writerOf(records, o))
 	if err != nil {
-		p.countAppend(0, 0, false)
+		p.countAppend(0, 0, err)
 		return storage.Appended{}, err
 	}
 	appended, err := p.Log().AppendAsLeader(records, storage.AppendOptions{LeaderEpoch: epoch, Origin: o.Origin, Txn: o.Txn, AwaitsFlush: o.Acks == AcksAll})
 	p.endAppend(appended, err == nil)
 	switch {
 	case err != nil:
-		p.countAppend(0, 0, false)
+		p.countAppend(0, 0, err)
 		p.leaveIfFull(err)
 	case appended.Duplicate:
-		p.countAppend(0, 0, true)
+		p.countAppend(0, 0, nil)
 	default:
-		p.countAppend(len(records), appended.LastOffset-appended.BaseOffset+1, true)
+		p.countAppend(len(records), appended.LastOffset-appended.BaseOffset+1, nil)
 	}
 	return appended, err
 }
@@ -71,16 +72,22 @@ func (p *Partition) Size() int64 { return p.Log().Size() }
 func (p *Partition) SizeFrom(offset int64) int64 { return p.Log().SizeFrom(offset) }
 
 // countAppend counts an append request and the written data.
-func (p *Partition) countAppend(bytes int, messages int64, ok bool) {
+func (p *Partition) countAppend(bytes int, messages int64, err error) {
 	for _, t := range [...]*metrics.Topic{p.topic, p.all} {
 		t.ProduceRequests.Add(1)
-		if !ok {
+		if err == nil {
+			t.BytesIn.Add(int64(bytes))
+			t.MessagesIn.Add(messages)
+		} else if countsAsFailed(err) {
 			t.FailedProduce.Add(1)
-			continue
 		}
-		t.BytesIn.Add(int64(bytes))
-		t.MessagesIn.Add(messages)
 	}
+}
+
+// countsAsFailed follows Kafka's FailedProduceRequestsPerSec, which leaves out these refusals.
+func countsAsFailed(err error) bool {
+	invalid, isInvalid := errors.AsType[*record.InvalidError](err)
+	return !errors.Is(err, ErrNotLeader) && !errors.Is(err, storage.ErrBatchTooLarge) && (!isInvalid || invalid.Kind != record.TooLarge)
 }
 
 // CountFetch counts a read request and the bytes of its response.

@@ -27,6 +27,11 @@ type Proposal struct {
 	ISR                         []Member
 }
 
+// removes takes nil for no proposal.
+func (p *Proposal) removes(id int32) bool {
+	return p != nil && !slices.ContainsFunc(p.ISR, func(m Member) bool { return m.ID == id })
+}
+
 // Proposal returns what the controller must be asked, nil for nothing.
 func (p *Partition) Proposal() *Proposal {
 	p.mu.Lock()
@@ -82,6 +87,7 @@ func (p *Partition) propose(add []Member, remove []int32) {
 // follower that left the ISR must fetch again before it can return. Called with mu held.
 func (p *Partition) setState(next *state) {
 	decided := next.partitionEpoch != p.state.partitionEpoch
+	proposal := p.proposal
 	p.state = next
 	if decided {
 		p.proposal = nil
@@ -100,7 +106,10 @@ func (p *Partition) setState(next *state) {
 		case old == nil:
 		case old.inSync && !inSync:
 			r.brokerEpoch = old.brokerEpoch
-			p.options.Metrics.Replication.ISRShrinks.Add(1)
+			// Kafka does not count a dead broker, which its controller removes. Its leader would remove a sick one.
+			if proposal.removes(id) || p.options.image().Broker(id).Sickness().Demoted {
+				p.options.Metrics.Replication.ISRShrinks.Add(1)
+			}
 		case !old.inSync && inSync:
 			r = *old
 			p.options.Metrics.Replication.ISRExpands.Add(1)

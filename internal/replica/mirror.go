@@ -55,7 +55,7 @@ func (w writer) refusal() error {
 // records is their number of records, for the metrics.
 func (p *Partition) AppendMirrored(leaderEpoch int32, batches []byte, records int64) error {
 	err := p.appendAtOwnOffsets(leaderEpoch, batches, byMirror)
-	p.countAppend(len(batches), records, err == nil)
+	p.countAppend(len(batches), records, err)
 	if err != nil {
 		p.leaveIfFull(err)
 	}

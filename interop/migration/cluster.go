@@ -38,6 +38,8 @@ type Options struct {
 	LogDirs int
 	// HTTP gives Ottla an HTTP listener.
 	HTTP bool
+	// JMXExporter gives Kafka the same URL for its metrics. It needs HTTP.
+	JMXExporter bool
 	// Set holds "key=value" lines for all nodes.
 	Set []string
 	// JVM are the flags of Java brokers; nil: those for a cheap start.

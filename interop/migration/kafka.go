@@ -74,6 +74,12 @@ func (n *Node) jvm() []string {
 		"-Dorg.slf4j.simpleLogger.log.kafka.server.KafkaConfig=error",
 		"-Dorg.slf4j.simpleLogger.showDateTime=true", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS",
 	}
+	if c.options.JMXExporter {
+		root, err := target.ModuleRoot()
+		c.check(err)
+		agent, rules := target.Installed(c.t, "jmx-exporter", "jmx_prometheus_javaagent-1.0.1.jar"), filepath.Join(root, "interop/migration/jmx-exporter/rules.yaml")
+		flags = append(flags, "-javaagent:"+agent+"="+strings.TrimPrefix(n.HTTP, "http://")+":"+rules)
+	}
 	if n.Addr != "" && c.options.JVM != nil {
 		return append(flags, c.options.JVM...)
 	}
