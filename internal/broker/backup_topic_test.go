@@ -62,10 +62,15 @@ func TestTieredTopicIsRestoredThroughAFailoverOnLittleDisk(t *testing.T) {
 		if listed := r.offsetAt(replica.Latest).ErrorCode; produced != protocol.NotLeaderOrFollower || fetched != produced || listed == 0 {
 			t.Errorf("a half-restored topic answers %v, %v, %v", produced, fetched, listed)
 		}
-		replace := &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t", Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: configs[0], Value: &configs[1]}},
-		}}}
-		wantCode(t, "opening it", ask[*kmsg.AlterConfigsResponse](c, 2, replace).Resources[0].ErrorCode, protocol.InvalidConfig)
+		replace := &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t"}}}
+		for i := 0; i < len(configs); i += 2 {
+			replace.Resources[0].Configs = append(replace.Resources[0].Configs, kmsg.AlterConfigsRequestResourceConfig{Name: configs[i], Value: &configs[i+1]})
+		}
+		wantCode(t, "replacing its configs", ask[*kmsg.AlterConfigsResponse](c, 2, replace).Resources[0].ErrorCode, protocol.None)
+		wantCode(t, "opening it", int16(c.deleteConfig(kmsg.ConfigResourceTypeTopic, "t", config.RestoreFrom)), protocol.InvalidConfig)
+		if _, closed := r.image().Config(metadata.ResourceTopic, "t", config.RestoreFrom); !closed {
+			t.Error("new configs have opened a half-restored topic")
+		}
 		r.powerOff(r.leader())
 		reach(80)
 		r.awaitRestored("t")

@@ -75,7 +75,7 @@ func (w *world) readConfigs(found settings) error {
 	for _, r := range resp.Resources {
 		err = cmp.Or(err, kerr.ErrorForCode(r.ErrorCode))
 		for _, c := range r.Configs {
-			if kind := configKinds[r.ResourceType]; c.Source == kind.source && c.Value != nil && !slices.Contains(states, c.Name) {
+			if kind := configKinds[r.ResourceType]; (c.Source == kind.source || config.MayBeNote(c.Name)) && c.Value != nil && !slices.Contains(states, c.Name) {
 				found.set(kind.name, r.ResourceName, c.Name, *c.Value)
 			}
 		}
