@@ -25,8 +25,12 @@ func MirrorVersion(img *metadata.Image, mirror string) int64 {
 func MirrorNotes(img *metadata.Image, mirror string) map[string]string {
 	stored, notes := img.Configs(metadata.ResourceMirror, mirror), map[string]string{}
 	for name := range stored {
+		var parts []string
 		for i := 0; !strings.Contains(name, "#") && stored[notePart(name, i)] != ""; i++ {
-			notes[name] += stored[notePart(name, i)]
+			parts = append(parts, stored[notePart(name, i)])
+		}
+		if len(parts) > 0 {
+			notes[name] = strings.Join(parts, "")
 		}
 	}
 	return notes

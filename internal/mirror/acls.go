@@ -93,7 +93,7 @@ func NarrowACLs(img *metadata.Image, name string, created []string) *controller.
 	if _, has := img.Config(metadata.ResourceMirror, name, adoptedNote); !has {
 		return nil // it has no ACLs, or does not know yet which it has copied
 	}
-	s, err := parseState(img, name)
+	s, err := parseState(img, name, nil)
 	if err != nil || !s.ACLs || s.Promoted { // the status names the error
 		return nil
 	}

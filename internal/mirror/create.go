@@ -25,7 +25,7 @@ const maxLogin = 32_000
 // create checks a mirror against its source, and stores it unless the command only checks.
 func (s *Service) create(ctx context.Context, c *link.Command, r *link.Result) error {
 	img := s.host.Image()
-	stored, err := parseState(img, c.Name)
+	stored, err := parseState(img, c.Name, nil)
 	if err != nil {
 		return err
 	}

@@ -102,8 +102,11 @@ type mirror struct {
 	// copied counts the appended bytes, and converted the batches made of old formats.
 	copied, converted atomic.Int64
 
+	// loading guards state. A change wakes all loops and fetchers, and only the first of them parses it.
+	loading sync.Mutex
+	state   *state
+
 	mu       sync.Mutex
-	state    *state
 	source   *source
 	fetchers map[int32]*fetcher
 	// freeAt is when the rate allows the next fetch.

@@ -41,7 +41,9 @@ const (
 type state struct {
 	link.Link
 	version int64
-	login   string
+	// stored has the text of each note.
+	stored map[string]string
+	login  string
 	// acls are those that the mirror has created.
 	acls []acl.Binding
 	// adopted are those of the source for which this cluster had its own before a reversal. Release 0.4.0 leaves it nil.
@@ -137,12 +139,20 @@ func (n *note) as(topic string) map[string]string {
 	return map[string]string{topicNotes + topic: encode(n)}
 }
 
-func parseState(img *metadata.Image, name string) (*state, error) {
-	s := &state{version: controller.MirrorVersion(img, name), notes: map[string]*note{}, values: values{}}
+// parseState shares the unchanged notes of topics and ACLs with the last state, because those are megabytes in a large mirror.
+func parseState(img *metadata.Image, name string, last *state) (*state, error) {
 	stored := controller.MirrorNotes(img, name)
+	s := &state{version: controller.MirrorVersion(img, name), stored: stored, notes: map[string]*note{}, values: values{}}
 	for key, text := range stored {
 		var err error
+		unchanged := last != nil && last.stored[key] == text
 		switch topic, isTopic := strings.CutPrefix(key, topicNotes); {
+		case unchanged && isTopic:
+			s.notes[topic] = last.notes[topic]
+		case unchanged && key == aclsNote:
+			s.acls = last.acls
+		case unchanged && key == adoptedNote:
+			s.adopted = last.adopted
 		case isTopic:
 			s.notes[topic] = new(note)
 			err = json.Unmarshal([]byte(text), s.notes[topic])
@@ -195,21 +205,18 @@ var errNoMirror = errors.New("there is no such mirror in this cluster: see 'ottl
 
 // load returns the current view.
 func (m *mirror) load() (view, error) {
+	m.loading.Lock()
+	defer m.loading.Unlock()
 	img := m.host.Image()
-	m.mu.Lock()
-	s := m.state
-	m.mu.Unlock()
 	switch version := controller.MirrorVersion(img, m.name); {
 	case version == 0:
 		return view{}, errNoMirror
-	case s != nil && s.version == version:
-		return view{s, m.name, img}, nil
+	case m.state != nil && m.state.version == version:
+		return view{m.state, m.name, img}, nil
 	}
-	s, err := parseState(img, m.name)
+	s, err := parseState(img, m.name, m.state)
 	if err == nil {
-		m.mu.Lock()
 		m.state = s
-		m.mu.Unlock()
 	}
 	return view{s, m.name, img}, err
 }
