@@ -51,6 +51,7 @@ var facts = []map[string]func(s state){{
 	"cut-unusable": func(s state) { s.Consistent, s.Sync.CutAt, s.sites.CutUnusable = true, new(time.Time), "copied anew" },
 	"no-offsets":   func(s state) { s.Sync.GroupsAt = nil },
 	"new-group":    func(s state) { s.Sync.GroupsWaiting = 1 },
+	"cut-first":    func(s state) { s.Consistent, s.Sync.CutAt, s.Sync.GroupsAt = true, new(time.Time), nil },
 	"foreign":      func(s state) { s.sites.Foreign = true },
 }, {
 	"probe":        func(s state) { s.sites.Here.Own = own(1) },
@@ -115,7 +116,7 @@ func brief(step Step) string {
 func TestNext(t *testing.T) {
 	for want, states := range map[string][]string{
 		"none":   {"", "cut", "foreign", "readers-here readers-there", "topic-promoted", "topic-promoted writers-here", "promoted foreign"},
-		"wait":   {"no-cut", "no-offsets", "new-group", "just-silent", "opening", "opening silent", "failed-over silent", "failed-over outdated", "failed-over leaderless"},
+		"wait":   {"no-cut", "cut-first", "no-offsets", "new-group", "just-silent", "opening", "opening silent", "failed-over silent", "failed-over outdated", "failed-over leaderless"},
 		"repair": {"refuses", "failed-over refuses", "blocked", "clash", "topic-promoted was-used recreated"},
 		"stop_clients": {
 			"failed-over writers-here writers-there", "failed-over was-used readers-there", "failed-over readers-here readers-there",

@@ -143,7 +143,7 @@ func (s state) copying() Step {
 		return wait("The mirror is catching up with %s.", list(behind))
 	case s.Consistent && (s.Sync.CutAge() > behindAfter || s.sites.CutUnusable != ""):
 		return wait("The mirror has no recent consistent cut yet.")
-	case !s.Consistent && (s.Sync.GroupsAt == nil || s.Sync.GroupsWaiting > 0):
+	case s.Sync.GroupsAt == nil || s.Sync.GroupsWaiting > 0:
 		return wait("The offsets of some groups have not arrived yet.")
 	}
 	step := Step{Code: None, Do: "Nothing needs you.", Why: "This cluster follows the source."}
