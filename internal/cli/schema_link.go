@@ -44,7 +44,8 @@ func (l *registryLink) open(ctx context.Context) (*sr.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.transport = &http.Transport{DialContext: l.app.Dial}
+	// The client reads the versions of a subject at once. By default it would connect anew for all but two of them.
+	l.transport = &http.Transport{DialContext: l.app.Dial, MaxIdleConnsPerHost: 16}
 	if urls := cmp.Or(l.urls, p[client.RegistryURL], l.app.Getenv(RegistryEnv)); urls != "" {
 		l.transport.DialTLSContext = l.dialTLS
 		return l.client(p, strings.Split(urls, ",")...)

@@ -72,14 +72,14 @@ func (c *call) candidate(s *state, sent content) (*candidate, error) {
 // checkJava refuses a new schema that Java's clients could not parse. One that is
 // stored already, here or in the registry that an import comes from, stays in use.
 func (c *call) checkJava(s *state, n *candidate) error {
-	refusal := format.JavaError(n.parsed)
-	if refusal == nil || s.mode(c.subject) == modeImport {
-		return nil
-	}
 	for v := range s.byDigest.find(n.digest()) {
 		if v.equal(n.content) {
 			return nil
 		}
+	}
+	refusal := format.JavaError(n.parsed)
+	if refusal == nil || s.mode(c.subject) == modeImport {
+		return nil
 	}
 	if v, err := c.existing(s, n, withDeleted.has); v != nil || err != nil {
 		return err
