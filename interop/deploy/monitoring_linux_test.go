@@ -22,6 +22,16 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
+func TestRecordingRules(t *testing.T) {
+	begin(t)
+	for _, name := range []string{"rules", "rules-confluent"} {
+		run(t, target.Installed(t, "prometheus/usr/bin/promtool"), "test", "rules", "testdata/"+name+"_test.yaml")
+		if strings.Contains(read(chart+"/files/"+name+".yaml"), "expr: *") {
+			t.Errorf("%s.yaml has a YAML alias, which Prometheus takes for the name of a metric", name)
+		}
+	}
+}
+
 const prometheus = "127.0.0.1:9090"
 
 // startPrometheus scrapes the pods as the PodMonitor says, and returns the name of the job.

@@ -1,6 +1,7 @@
 # The series that Confluent's dashboards and alerts read under other names than Ottla has.
-# Do not load this file beside Grafana's Kafka mixin. The mixin takes the counts that end in "persec" for
-# rates, so two of its alerts would fire from the first event until the node restarts.
+# Do not load this file beside rules.yaml or Grafana's Kafka mixin. They take three of the counts that end in
+# "persec" for rates, so the mixin's alerts would fire from the first event until the node restarts.
+# Expressions are repeated, because Prometheus takes a YAML alias for the name of a metric.
 groups:
   - name: ottla-confluent-names
     rules:
@@ -53,11 +54,13 @@ groups:
         labels: {clientid: Replica}
       # Ottla has no pools of threads. All its processors read the network and handle requests.
       - record: kafka_server_kafkarequesthandlerpool_requesthandleravgidlepercent_total
-        expr: &idle clamp_min(1 - rate(process_cpu_seconds_total[1m]) / go_sched_gomaxprocs_threads, 0) and on (job, instance) ottla_build_info
+        expr: clamp_min(1 - rate(process_cpu_seconds_total[1m]) / go_sched_gomaxprocs_threads, 0) and on (job, instance) ottla_build_info
+      - record: kafka_server_kafkarequesthandlerpool_requesthandleravgidlepercent_oneminuterate
+        expr: clamp_min(1 - rate(process_cpu_seconds_total[1m]) / go_sched_gomaxprocs_threads, 0) and on (job, instance) ottla_build_info
       - record: kafka_network_socketserver_networkprocessoravgidlepercent
-        expr: *idle
+        expr: clamp_min(1 - rate(process_cpu_seconds_total[1m]) / go_sched_gomaxprocs_threads, 0) and on (job, instance) ottla_build_info
       # Ottla converts no records.
       - record: kafka_server_brokertopicmetrics_producemessageconversionspersec
-        expr: &none 0 * kafka_server_brokertopicmetrics_bytesin_total{topic=""} and on (job, instance) ottla_build_info
+        expr: 0 * kafka_server_brokertopicmetrics_bytesin_total{topic=""} and on (job, instance) ottla_build_info
       - record: kafka_server_brokertopicmetrics_fetchmessageconversionspersec
-        expr: *none
+        expr: 0 * kafka_server_brokertopicmetrics_bytesin_total{topic=""} and on (job, instance) ottla_build_info
