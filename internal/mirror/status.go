@@ -116,6 +116,9 @@ func (m *mirror) gather(ctx context.Context, v view, topics []string, fence bool
 		}
 	}
 	delete(asked, metadata.NoLeader)
+	if !fence { // this broker's part is added below, which saves encoding it
+		delete(asked, m.host.NodeID)
+	}
 	parts := make([]link.Status, len(asked), len(asked)+1)
 	var requests sync.WaitGroup
 	for i, broker := range slices.Sorted(maps.Keys(asked)) {
