@@ -44,7 +44,9 @@ type cluster struct {
 	t    *testing.T
 	kind target.Kind
 	// home is the folder in which commands run.
-	home  string
+	home string
+	// login has the flags with which commands log in, if they must.
+	login string
 	admin *kadm.Client
 }
 
@@ -161,7 +163,7 @@ func (c *cluster) try(line string) (string, error) {
 	ctx, cancel := context.WithTimeout(c.t.Context(), limit)
 	defer cancel()
 	var stderr strings.Builder
-	cmd := exec.CommandContext(ctx, "sh", "-c", `ottla() { "$0" "$@"; }; `+line, must(target.Binary()))
+	cmd := exec.CommandContext(ctx, "sh", "-c", `ottla() { "$0" "$@" `+c.login+`; }; `+line, must(target.Binary()))
 	cmd.Dir, cmd.Stderr, cmd.WaitDelay = c.home, &stderr, time.Second
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + c.home, "OTTLA_BOOTSTRAP_SERVERS=" + c.bootstrap()}
 	out, err := cmd.Output()

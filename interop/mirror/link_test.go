@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -35,26 +36,36 @@ type proxy struct {
 	end   context.CancelFunc
 }
 
+func newProxy(t *testing.T, delay time.Duration) *proxy {
+	p := &proxy{delay: delay}
+	p.mend(t.Context())
+	return p
+}
+
+// listen opens a new address that leads to back.
+func (p *proxy) listen(t *testing.T, back string) net.Listener {
+	listener := must(net.Listen("tcp", freeAddr()))
+	t.Cleanup(func() { listener.Close() })
+	go func() {
+		for client, err := listener.Accept(); err == nil; client, err = listener.Accept() {
+			go p.pass(client, back)
+		}
+	}()
+	p.addrs = append(p.addrs, listener.Addr().String())
+	return listener
+}
+
 // addProxy must be called before the cluster starts.
 func (c *cluster) addProxy(protocol string, delay time.Duration) *proxy {
-	p := &proxy{delay: delay}
-	p.mend(c.t.Context())
+	p := newProxy(c.t, delay)
 	for _, n := range c.Brokers {
-		front, back := freeAddr(), freeAddr()
+		back := freeAddr()
 		listeners := "listeners=PLAINTEXT://" + n.Addr + ",LINK://" + back
 		if n.Controller != "" {
 			listeners += ",CONTROLLER://" + n.Controller
 		}
-		n.Set(listeners, "advertised.listeners=PLAINTEXT://"+n.Addr+",LINK://"+front,
+		n.Set(listeners, "advertised.listeners=PLAINTEXT://"+n.Addr+",LINK://"+p.listen(c.t, back).Addr().String(),
 			"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,LINK:"+protocol)
-		listener := must(net.Listen("tcp", front))
-		c.t.Cleanup(func() { listener.Close() })
-		go func() {
-			for client, err := listener.Accept(); err == nil; client, err = listener.Accept() {
-				go p.pass(client, back)
-			}
-		}()
-		p.addrs = append(p.addrs, front)
 	}
 	return p
 }
