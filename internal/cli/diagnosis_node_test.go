@@ -185,3 +185,20 @@ acls: [{principal: ann, topic: a, allow: [read]}]`, 0, "")
 	ann := applying{t, a.flags + " -X sasl.username=ann -X sasl.password=secret", a.env}
 	ann.step("txn hanging a", "", 0, `- bank - \S+ unknown$`)
 }
+
+func TestStuckKeyIsShownOnlyToReaders(t *testing.T) {
+	t.Parallel()
+	a := securedCluster(t)
+	a.step(execute, `
+topics: [{name: a, partitions: 1}]
+users: [{name: ann, passwordEnv: OTHER}]
+acls: [{principal: ann, topic: a, allow: [describe]}, {principal: ann, group: q, allow: [describe]}]`, 0, "")
+	a.step("produce a -K =", "card-secret=1\ncard-secret=2\n", 0, "")
+	a.step("group config q --set ottla.share.order=key --set share.auto.offset.reset=earliest --set share.delivery.count.limit=10", "", 0, "")
+	a.step("consume a --share-group q -c 3 --ack release", "", 0, "^1 1 1$")
+	a.step("group describe q", "", 0, `"card-secret" .*\[key_stuck\]`)
+	ann := applying{t, a.flags + " -X sasl.username=ann -X sasl.password=secret", a.env}
+	if out := ann.step("group describe q --format json", "", 0, "key_stuck"); strings.Contains(out, "card-secret") {
+		t.Errorf("a user who may not read the topic sees the key:\n%s", out)
+	}
+}
