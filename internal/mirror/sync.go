@@ -118,7 +118,7 @@ func (s *syncer) followSource(ctx context.Context, v view, src *source) error {
 	}
 	s.rounds++
 	if slow {
-		s.slowProblems, s.slowNotices = link.Lines("topic", sv.problems), link.Lines("topic", sv.notices)
+		s.slowProblems, s.slowNotices = link.Lines("topic", sv.problems), append(link.Lines("topic", sv.notices), s.defaultNotices(v, sv)...)
 		switch err = s.followACLs(ctx, src); {
 		case err == nil:
 			s.acls = new(section)

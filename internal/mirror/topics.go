@@ -24,6 +24,7 @@ type survey struct {
 	// topics are all of the source. effective has the configs of those that were asked for.
 	topics    map[string]*kmsg.MetadataResponseTopic
 	effective map[string]map[string]string
+	defaults  sourceDefaults
 	changes   []controller.MirrorTopic
 	// starts has the log starts of the new topics.
 	starts kadm.ListedOffsets
@@ -75,7 +76,7 @@ func (s *Service) survey(ctx context.Context, v view, src *source, allConfigs bo
 const configsPerRequest = 500
 
 func (sv *survey) describe(ctx context.Context, src *source, names []string) error {
-	sv.effective = map[string]map[string]string{}
+	sv.effective, sv.defaults = map[string]map[string]string{}, sourceDefaults{}
 	keys := append([]string{config.DelayPaused, config.MirrorName, config.FormerTopics, config.TopicDurability, config.PausedAll, config.RunAs}, followed...)
 	for some := range slices.Chunk(names, configsPerRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
@@ -92,15 +93,24 @@ func (sv *survey) describe(ctx context.Context, src *source, names []string) err
 			if err := refusal(r.ErrorCode); err != nil {
 				sv.problems[r.ResourceName] = err.Error()
 			}
-			sv.effective[r.ResourceName] = map[string]string{}
-			for _, c := range r.Configs {
-				if c.Value != nil {
-					sv.effective[r.ResourceName][c.Name] = *c.Value
-				}
-			}
+			sv.takeConfigs(r.ResourceName, r.Configs)
 		}
 	}
 	return nil
+}
+
+func (sv *survey) takeConfigs(topic string, configs []kmsg.DescribeConfigsResponseResourceConfig) {
+	sv.effective[topic] = map[string]string{}
+	for _, c := range configs {
+		if c.Value == nil {
+			continue
+		}
+		sv.effective[topic][c.Name] = *c.Value
+		if c.Source != kmsg.ConfigSourceDynamicTopicConfig && slices.Contains(deleting, c.Name) {
+			key := sourceDefault{c.Name, *c.Value}
+			sv.defaults[key] = append(sv.defaults[key], topic)
+		}
+	}
 }
 
 // listStarts waits only briefly, so that a partition without a leader holds up no other.
