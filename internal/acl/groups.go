@@ -83,7 +83,8 @@ func (b Binding) WhyNobody(groups bool) string {
 }
 
 // NamesNoTopic reports whether a binding is for topics, and has a character that no topic has in its name.
+// These bindings also cover the subjects of the schema registry, whose names have slashes for imports and colons for contexts.
 func (b Binding) NamesNoTopic() bool {
-	const legal = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+	const legal = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-" + "/:"
 	return b.Type == Topic && b.Name != Wildcard && (b.Name == "" || strings.Trim(b.Name, legal) != "")
 }

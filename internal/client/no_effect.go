@@ -83,7 +83,7 @@ func ACLNotes(ctx context.Context, cl *kgo.Client, bindings []acl.Binding) (note
 			users = append(users, name)
 		}
 		if b.NamesNoTopic() {
-			notes = append(notes, fmt.Sprintf("the ACLs for the topic %q have no effect: no topic can have this name, and only a * at the end is a pattern", b.Name))
+			notes = append(notes, fmt.Sprintf("the ACLs for the topic %q have no effect, except on a subject of that name: no topic can have this name, and only a * at the end is a pattern", b.Name))
 		}
 		if b.Permission == acl.Deny && slices.Contains(superUsers, b.Principal) {
 			notes = append(notes, fmt.Sprintf("a denial has no effect on %s: a super user may do everything", b.Principal))

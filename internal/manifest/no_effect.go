@@ -121,7 +121,7 @@ func (p *Plan) checkACLEffect(b acl.Binding, listed map[acl.Binding]bool) {
 	case b.Operation != acl.All && operationsOn(b.Type)&(1<<b.Operation) == 0:
 		reason = "this type of resource has no such operation"
 	case b.NamesNoTopic():
-		reason = "no topic can have this name. A * is a wildcard only at the end"
+		reason = "no topic can have this name, so it covers at most a subject. A * is a wildcard only at the end"
 	case nobody != "":
 		reason = nobody
 	case b.Permission == acl.Allow && (listed[denial] || listed[fullDenial]):

@@ -28,6 +28,7 @@ func TestChangesWithoutEffectSaySo(t *testing.T) {
 		{"acl allow shop certified --producer -t orders -t events.*", silent},
 		{"acl allow shpo --producer -t orders", "did you mean shop"},
 		{"acl allow shop --producer -t *.events", "no topic can have this name"},
+		{"acl allow shop --producer -t acme/* -t :.test:orders-value", silent},
 		{"acl deny ANONYMOUS -o write -t orders", "a super user may do everything"},
 		{"acl delete shop -t events.eu", "no ACL matches exactly"},
 		{"acl delete shop -t events.eu --format json", `"plan_warnings": \[\]`},
