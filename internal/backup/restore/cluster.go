@@ -69,6 +69,9 @@ func (r *restorer) addBrokers() {
 		m := metadata.NewRegisterBrokerRecord()
 		m.BrokerID, m.BrokerEpoch, m.IncarnationID = id, brokerEpoch, r.Plan.id("broker %d", id)
 		m.Fenced, m.LogDirs = true, []metadata.UUID{r.Plan.dirID(id, 0)}
+		if len(r.Plan.Racks) > 0 { // topics may be created before all brokers have started
+			m.Rack = new(r.Plan.rack(id))
+		}
 		m.Features = []metadata.BrokerFeature{{Name: controller.FeatureDurability, MaxSupportedVersion: 1}}
 		r.records = append(r.records, m)
 	}

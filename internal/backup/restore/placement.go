@@ -13,7 +13,7 @@ func (p *Plan) SetRacks(byID map[int32]string, cfg *config.Broker) error {
 	p.Racks = nil
 	for _, id := range p.Brokers {
 		if byID[id] == "" || len(byID) != len(p.Brokers) {
-			return fmt.Errorf("--broker-racks must name the rack of each of the brokers %v, and of no other", p.Brokers)
+			return fmt.Errorf("--broker-racks must name the rack of each of the brokers %v, and of no other. --broker-ids chooses the brokers", p.Brokers)
 		}
 		p.Racks = append(p.Racks, byID[id])
 	}
@@ -25,7 +25,8 @@ func (p Plan) checkRack(cfg *config.Broker) error {
 	if i < 0 || len(p.Racks) == 0 || cfg.Rack != nil && *cfg.Rack == p.Racks[i] {
 		return nil
 	}
-	return fmt.Errorf("--broker-racks puts broker %d into the rack %q, but that is not its broker.rack. Correct that setting, or begin again", cfg.NodeID, p.Racks[i])
+	return fmt.Errorf("--broker-racks puts broker %d into the rack %q, but that is not its broker.rack. "+
+		"Correct that setting, or empty the folders of all new nodes and begin again", cfg.NodeID, p.Racks[i])
 }
 
 // placer chooses the replicas of one partition after the other. All nodes must call it in the same order.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ottla/internal/config"
+	"ottla/internal/metadata"
 )
 
 func TestReplicasAreSpreadOverRacks(t *testing.T) {
@@ -43,5 +44,16 @@ func TestRacksMustFitTheBrokers(t *testing.T) {
 	}
 	if err := p.SetRacks(map[int32]string{1: "a", 2: "b"}, cfg); err != nil || !reflect.DeepEqual(p.Racks, []string{"a", "b"}) {
 		t.Errorf("%v, %v", p.Racks, err)
+	}
+}
+
+func TestBrokersHaveTheirRacksBeforeTheyStart(t *testing.T) {
+	var r restorer
+	r.Plan = Plan{Brokers: []int32{1, 2}, Racks: []string{"a", "b"}}
+	r.addBrokers()
+	for i, want := range r.Plan.Racks {
+		if m := r.records[i].(*metadata.RegisterBrokerRecord); m.Rack == nil || *m.Rack != want {
+			t.Errorf("broker %d is registered without the rack %s", m.BrokerID, want)
+		}
 	}
 }

@@ -24,7 +24,7 @@ type restoreFlags struct {
 	// For a node:
 	cluster, plan            string
 	brokers                  []int32
-	racks                    map[string]string
+	racks                    []string
 	only                     []string
 	allowLoss, withoutPoints bool
 	source                   cli.NodeFlags
@@ -98,7 +98,7 @@ func (f *restoreFlags) addFlags(cmd *cobra.Command) {
 	flags.StringVar(&f.at, "at", "", "take the last point at or before this `time`: 2025-06-01T12:00:00Z (UTC without a zone), -2h, or ms since 1970")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would be restored, check that its objects exist, and change nothing")
 	flags.Int32SliceVar(&f.brokers, "broker-ids", nil, "the `ids` of the new brokers (default: the nodes in controller.quorum.voters, or this node)")
-	flags.StringToStringVar(&f.racks, "broker-racks", nil, "the rack of each new broker, as `ID=RACK`,…, so that the replicas of a partition get different racks")
+	flags.StringSliceVar(&f.racks, "broker-racks", nil, "the rack of each new broker, as `ID=RACK`,…, so that the replicas of a partition get different racks")
 	flags.StringVar(&f.plan, "plan", "", "the `plan` that the first node has printed")
 	flags.StringSliceVar(&f.only, "only", nil, "give the new cluster only these `topics`, besides the internal ones")
 	flags.BoolVar(&f.allowLoss, "allow-loss", false, "go past damaged and missing objects, and list the lost offsets")

@@ -72,10 +72,14 @@ func (f *restoreFlags) draft(source storedCluster, o *restore.Options) (restore.
 
 func (f *restoreFlags) setRacks(plan *restore.Plan, cfg *config.Broker) error {
 	byID := map[int32]string{}
-	for text, rack := range f.racks {
+	for _, entry := range f.racks {
+		text, rack, _ := strings.Cut(entry, "=")
 		id, err := strconv.ParseInt(text, 10, 32)
 		if err != nil {
 			return fmt.Errorf("--broker-racks has the form 1=zone-a,2=zone-b, but %.40q is no broker's id", text)
+		}
+		if _, twice := byID[int32(id)]; twice {
+			return fmt.Errorf("--broker-racks names broker %d twice", id)
 		}
 		byID[int32(id)] = rack
 	}

@@ -78,6 +78,7 @@ func TestRestoreOfANode(t *testing.T) {
 	o.want("restore $URL --data $DIR/new --brokers 1,2", 2, "--broker-ids")
 	o.want("restore $URL --data $DIR/new --broker-ids 1,2", 2, "to run alone")
 	o.want("restore $URL --data $DIR/new --broker-racks one=a", 2, "is no broker's id")
+	o.want("restore $URL --data $DIR/new --broker-racks 1=b,1=a --set broker.rack=a", 2, "twice")
 	o.want("restore $URL --data $DIR/new --broker-racks 1=a --set broker.rack=b", 2, "not its broker.rack")
 	o.want("restore $URL --data $DIR/new --broker-racks 1=a --set broker.rack=a --dry-run", 0, "Nothing was changed")
 	o.want("restore $URL --data $DIR/new --dry-run", 0, "Nothing was changed")
