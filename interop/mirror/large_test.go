@@ -86,7 +86,7 @@ type site struct {
 func startSite(t *testing.T, brokers int) site {
 	c := newCluster(t, target.Ottla, migration.Options{Combined: racks, Brokers: brokers - racks, Empty: true, Secure: true, HTTP: true, Set: []string{
 		"min.insync.replicas=2", "offsets.topic.num.partitions=50",
-		"broker.session.timeout.ms=30000", // twelve nodes share the machine
+		"broker.session.timeout.ms=30000", "controller.quorum.election.timeout.ms=10000", // twelve nodes share the machine
 	}})
 	distance, fronts := newProxy(t, time.Millisecond), map[*migration.Node]net.Listener{}
 	for _, n := range c.Brokers {
