@@ -141,3 +141,20 @@ func TestMirrorTakesTombstonesThatStayForEver(t *testing.T) {
 		}
 	})
 }
+
+func TestIdleMirrorStoresNothingAndStillFollows(t *testing.T) {
+	withSites(t, 1, func(t *testing.T, source, mirror *site) {
+		source.write("t", "a")
+		mirror.command(mirrors.Command{Action: mirrors.Create, Settings: &mirrors.Settings{From: source.addrs()}})
+		mirror.awaitCopy(source, "t")
+		elapse(30 * time.Second)
+		before := mirror.image().Offset
+		if elapse(35 * time.Second); mirror.image().Offset != before {
+			t.Errorf("the metadata has grown from %d to %d", before, mirror.image().Offset)
+		}
+		source.set("t", "retention.ms", "-1")
+		if elapse(15 * time.Second); mirror.config("t", "retention.ms") != "-1" {
+			t.Error("a change after a quiet time is not followed within a slow round")
+		}
+	})
+}

@@ -34,6 +34,9 @@ type section struct {
 	Missing []string `json:"missing,omitempty"`
 }
 
+// IsZero takes empty for nil, so that a section is encoded as before it was stored. Otherwise each round would store it again.
+func (s section) IsZero() bool { return len(s.Lines)+len(s.Kept)+len(s.Missing) == 0 }
+
 func (d *siteDifferences) lines() []string {
 	return slices.Concat(d.GroupConfigs.Lines, d.Quotas.Lines, d.Users.Lines, d.ACLs.Lines)
 }
