@@ -84,6 +84,9 @@ func (h *Handler) answerTags(ctx context.Context, r *Request, req *kmsg.Metadata
 	if _, asked := r.privateTag(req, protocol.IdentityTag); asked && h.Identify != nil {
 		return setJSONTag(r, &resp.UnknownTags, protocol.IdentityTag, h.Identify(r.caller()))
 	}
+	if _, asked := r.privateTag(req, protocol.ImageTag); asked && h.staleness() < Stale {
+		return setJSONTag(r, &resp.UnknownTags, protocol.ImageTag, h.Controller.Image().Offset)
+	}
 	if query, asked := r.privateTag(req, protocol.FactsTag); asked && h.Activity != nil {
 		return h.addFacts(ctx, r, query, resp)
 	}

@@ -48,6 +48,7 @@ type syncer struct {
 	snapshots snapshots
 	seen      seenStarts
 	forwarded forwarded
+	unchanged unchanged
 	// These watch the groups of the topics that are mirrored, and of those that are promoted.
 	commits, lateCommits commitWatch
 }
@@ -108,7 +109,23 @@ func otherReleases(v view) (problems []string) {
 
 // followSource follows topics, configs and ACLs.
 func (s *syncer) followSource(ctx context.Context, v view, src *source) error {
-	slow := s.rounds%slowRounds == 0 || len(s.slowProblems) > 0
+	offset, err := src.metadataOffset(ctx)
+	if err == nil && !s.unchanged.skips(offset, v.img.Offset) {
+		err = s.compareSource(ctx, v, src, s.rounds%slowRounds == 0 || len(s.slowProblems) > 0 || s.unchanged.comparesAll())
+	}
+	if err != nil || len(s.slowProblems) > 0 {
+		s.unchanged = unchanged{}
+	}
+	if err != nil {
+		return err
+	}
+	s.rounds++
+	s.Problems, s.Notices = append(s.Problems, s.slowProblems...), append(s.Notices, s.slowNotices...)
+	return nil
+}
+
+// compareSource follows configs and ACLs only in a slow round.
+func (s *syncer) compareSource(ctx context.Context, v view, src *source, slow bool) error {
 	sv, err := s.survey(ctx, v, src, slow)
 	if err == nil {
 		err = s.followTopics(ctx, v, src, sv)
@@ -116,22 +133,19 @@ func (s *syncer) followSource(ctx context.Context, v view, src *source) error {
 	if err != nil {
 		return err
 	}
-	s.rounds++
-	if slow {
-		s.slowProblems, s.slowNotices = link.Lines("topic", sv.problems), append(link.Lines("topic", sv.notices), s.defaultNotices(v, sv)...)
-		switch err = s.followACLs(ctx, src); {
-		case err == nil:
-			s.acls = new(section)
-		case errors.Is(err, errACLs):
-			s.acls = &section{Lines: []string{err.Error()}}
-		}
-		if err != nil {
-			s.slowProblems = append(s.slowProblems, err.Error())
-		}
-	} else {
-		s.slowProblems = link.Lines("topic", sv.problems)
+	if s.slowProblems = link.Lines("topic", sv.problems); !slow {
+		return nil
 	}
-	s.Problems, s.Notices = append(s.Problems, s.slowProblems...), append(s.Notices, s.slowNotices...)
+	s.slowNotices = append(link.Lines("topic", sv.notices), s.defaultNotices(v, sv)...)
+	switch err = s.followACLs(ctx, src); {
+	case err == nil:
+		s.acls = new(section)
+	case errors.Is(err, errACLs):
+		s.acls = &section{Lines: []string{err.Error()}}
+	}
+	if err != nil {
+		s.slowProblems = append(s.slowProblems, err.Error())
+	}
 	return nil
 }
 

@@ -111,6 +111,10 @@ const WriterTag = 10_090
 // FetchPartition.ReadOffset as an int64.
 const ReadAheadTag = 10_091
 
+// ImageTag is a tagged field of Metadata. A request has it empty. The response then has the offset of the
+// broker's metadata as JSON, unless that metadata may be outdated.
+const ImageTag = 10_093
+
 // Tag returns the value of a tagged field that kmsg does not know.
 func Tag(tags *kmsg.Tags, tag uint32) (value []byte, found bool) {
 	tags.Each(func(number uint32, b []byte) {
