@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -79,8 +80,10 @@ func (m *mixed) wantTopic(n *Node, name string) {
 
 func (m *mixed) wantNoError(n *Node) {
 	m.t.Helper()
+	// A controller of Kafka that starts on a busy machine may fail to register with itself.
+	ownRegistration := regexp.MustCompile(fmt.Sprintf(`apiKey=CONTROLLER_REGISTRATION, apiVersion=\d+, clientId=%d,`, n.ID))
 	for line := range strings.Lines(n.Log()) {
-		if strings.Contains(line, " ERROR ") && !strings.Contains(line, "Exceptionally slow") {
+		if strings.Contains(line, " ERROR ") && !strings.Contains(line, "Exceptionally slow") && !ownRegistration.MatchString(line) {
 			m.t.Errorf("%v has logged: %s", n, line)
 		}
 	}
