@@ -59,7 +59,9 @@ func (w *world) runIncident(seed uint64, steps []Slip) {
 		slips[step.name](in, choice{r, pick(r, clientTopics)})
 	}
 	in.followStatus()
-	in.checkOwed(in.checkRoles())
+	writable := in.checkRoles()
+	in.repairQuotas()
+	in.checkOwed(writable)
 }
 
 // runClient returns the topics that have taken a record. The client moves if only the other site takes any.

@@ -99,8 +99,7 @@ func (in *incident) checkRoles() *site {
 	taken := in.offer(open[0], names...)
 	for _, name := range in.topicNames() {
 		isGone := func(name string) bool { return in.deleted[name] && !slices.Contains(names, name) }
-		isFull := slices.ContainsFunc(in.before, func(s settings) bool { return s.config(name, storageQuota) != "" })
-		if !slices.Contains(taken, name) && !isGone(name) && !isGone(in.settings.target(name)) && !isFull {
+		if !slices.Contains(taken, name) && !isGone(name) && !isGone(in.settings.target(name)) && !in.mayBeFull(name) {
 			fail(refused, name, "nothing is left to do, and the writable site takes no record")
 		}
 	}

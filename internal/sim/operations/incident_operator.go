@@ -153,3 +153,19 @@ func (in *incident) repair(s *site, status *sites.Advised) {
 		}
 	}
 }
+
+func (in *incident) mayBeFull(topic string) bool {
+	return slices.ContainsFunc(in.before, func(s settings) bool { return s.config(topic, storageQuota) != "" })
+}
+
+// repairQuotas follows the status once more. A storage quota of the standby stops the mirror only when
+// its topic gets a record, and checkRoles may have written the first.
+func (in *incident) repairQuotas() {
+	if !slices.ContainsFunc(in.topicNames(), in.mayBeFull) {
+		return
+	}
+	time.Sleep(4 * turnTime) // the status waits ten seconds before it names a problem
+	if s, status := in.askStatus(in.random); s != nil && status.Next.Code == advice.Repair {
+		in.repair(s, status)
+	}
+}
