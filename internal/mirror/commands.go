@@ -44,7 +44,7 @@ func (s *Service) Do(ctx context.Context, c *link.Command) (*link.Result, error)
 	for conflicts := 1; ; conflicts++ {
 		r := new(link.Result)
 		err := s.do(ctx, c, r)
-		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, protocol.NotController) {
+		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, protocol.RequestTimedOut) || errors.Is(err, protocol.NotController) {
 			err = fmt.Errorf("the command may be done in part, and continues if you repeat it: %w", err)
 		}
 		if !errors.Is(err, protocol.InvalidUpdateVersion) || conflicts == maxConflicts || !xsync.Sleep(ctx, time.Duration(conflicts)*firstRetry/2) {

@@ -46,13 +46,14 @@ func numbered(n int, name func(int) string) (names []string) {
 }
 
 // TestLargeCluster loses a rack and then the site. The standby must have all records, offsets and rights.
+// It repeats the commands, as an operator would, because on a busy machine they take longer than a broker waits.
 func TestLargeCluster(t *testing.T) {
 	a, b := startSite(t, 9), startSite(t, 3)
 	a.step("topics", a.createLargeTopics)
 	a.step("ACLs", a.createLargeACLs)
 	a.step("records and offsets", func() { a.writeRound(0); a.commitAll(1) })
 	b.step("the first copy", func() {
-		b.run("ottla mirror create standby --consistent --acls --from " + a.bootstrap() + " --from-config " + a.ClientProperties(migration.SuperUser))
+		b.await("ottla mirror create standby --consistent --acls --from " + a.bootstrap() + " --from-config " + a.ClientProperties(migration.SuperUser))
 		b.await("ottla mirror status standby | grep 'Nothing needs you'")
 		b.checkOffsets(1)
 	})
@@ -68,7 +69,7 @@ func TestLargeCluster(t *testing.T) {
 	b.step("a cut without the rack", b.awaitCut)
 
 	a.lose(a.Nodes...)
-	b.step("the failover", func() { b.run("ottla mirror failover standby --consistent --execute") })
+	b.step("the failover", func() { b.await("ottla mirror failover standby --consistent --execute") })
 	b.step("the checks", func() {
 		b.checkOffsets(recordsOfRound + 1)
 		b.writeRound(2)
