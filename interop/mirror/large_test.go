@@ -232,7 +232,8 @@ func (c *cluster) checkLagSeries() error {
 	groups := 0
 	for _, n := range c.Nodes {
 		if n.Running() {
-			resp := must(http.Get(n.HTTP + "/metrics"))
+			resp, err := http.Get(n.HTTP + "/metrics")
+			c.check(err)
 			text, err := io.ReadAll(resp.Body)
 			c.check(errors.Join(err, resp.Body.Close()))
 			groups += strings.Count(string(text), "\nkafka_consumergroup_group_max_lag_seconds{")
