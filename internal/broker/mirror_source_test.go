@@ -149,11 +149,13 @@ func TestIdleMirrorStoresNothingAndStillFollows(t *testing.T) {
 		mirror.awaitCopy(source, "t")
 		elapse(30 * time.Second)
 		before := mirror.image().Offset
-		if elapse(35 * time.Second); mirror.image().Offset != before {
+		elapse(35 * time.Second)
+		if mirror.image().Offset != before {
 			t.Errorf("the metadata has grown from %d to %d", before, mirror.image().Offset)
 		}
 		source.set("t", "retention.ms", "-1")
-		if elapse(15 * time.Second); mirror.config("t", "retention.ms") != "-1" {
+		elapse(15 * time.Second)
+		if mirror.config("t", "retention.ms") != "-1" {
 			t.Error("a change after a quiet time is not followed within a slow round")
 		}
 	})
