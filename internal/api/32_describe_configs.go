@@ -38,7 +38,7 @@ func (h *Handler) describeConfigs(_ context.Context, r *Request, req *kmsg.Descr
 		if err != nil {
 			out.ErrorCode = r.errorCode(err)
 		} else if resource.ResourceType == kmsg.ConfigResourceTypeTopic && !r.seesNotes(resource) {
-			hideNotes(entries, h.Controller.Image().Configs(metadata.ResourceTopic, resource.ResourceName))
+			hideNotes(entries, h.Controller.Image(), resource.ResourceName)
 		}
 		if err != nil && !errors.Is(err, protocol.UnknownTopicOrPartition) { // that error has no message in Kafka
 			out.ErrorMessage = message(err)
@@ -148,6 +148,9 @@ func (h *Handler) topicEntries(img *metadata.Image, name string, only []string) 
 	if slices.Contains(only, config.PausedAll) {
 		entries = append(entries, h.Config().DescribePausedAll()...)
 	}
+	if names := img.SourceDefaults(name); names != nil && slices.Contains(only, config.SourceDefaults) {
+		entries = append(entries, config.Entry{Name: config.SourceDefaults, Value: new(strings.Join(names, ",")), ReadOnly: true, Source: config.SourceDefault})
+	}
 	return withUserSource(entries, runas.Find(img, metadata.ResourceTopic, name)), nil
 }
 
@@ -168,10 +171,16 @@ func (r *Request) seesNotes(resource *kmsg.DescribeConfigsRequestResource) bool 
 }
 
 // hideNotes shows them as defaults, for the same reason as withUserSource.
-func hideNotes(entries []config.Entry, set map[string]string) {
+// What a mirror has copied from the source's brokers is shown as a broker's setting, because MirrorMaker 2
+// would delete a default in its own target.
+func hideNotes(entries []config.Entry, img *metadata.Image, topic string) {
+	set, sourceDefaults := img.Configs(metadata.ResourceTopic, topic), img.SourceDefaults(topic)
 	for i := range entries {
-		if e := &entries[i]; config.IsNote(e.Name, set) {
+		switch e := &entries[i]; {
+		case config.IsNote(e.Name, set):
 			e.Source, e.IsDefault, e.Synonyms = config.SourceDefault, true, nil
+		case slices.Contains(sourceDefaults, e.Name):
+			e.Source, e.IsDefault, e.Synonyms = config.SourceStaticBroker, true, nil
 		}
 	}
 }

@@ -7,6 +7,9 @@ const (
 	MirrorState = "ottla.mirror.state"
 	// PruneKeep is set on the topics of a mirror when a reversal deletes it.
 	PruneKeep = "ottla.prune.keep"
+	// SourceDefaults lists the configs that a mirror has copied from defaults of the source's brokers. It is no key of a topic:
+	// DescribeConfigs has it only on request, and CreateTopics takes it from a restore.
+	SourceDefaults = "ottla.source.defaults"
 	// MirrorLogin is the secret of a mirror. It is stored with the mirror, and is no key of a broker.
 	MirrorLogin = "ottla.mirror.login"
 )

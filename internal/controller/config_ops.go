@@ -50,7 +50,7 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 	if records = append(records, user...); at.Type != metadata.ResourceTopic || created {
 		return records, nil
 	}
-	return finishTopic(v, at, records, next)
+	return finishTopic(v, at, append(records, takeOverSourceDefaults(v, at.Name, ops)...), next)
 }
 
 // applyOps is steps 1 and 2. It changes next.

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -177,14 +178,17 @@ func (n *namedResources) check(at metadata.ConfigResource) error {
 }
 
 // removals returns a delete operation for each config that is set but missing from a. Only a request
-// that names a note deletes it.
+// that names a note, or a default of a mirror's source, deletes it.
 func removals(v *view, a alteration) (ops []configOp) {
 	named, set := map[string]bool{}, v.img.Configs(a.at.Type, a.at.Name)
 	for _, op := range a.ops {
 		named[op.name] = true
 	}
+	stays := func(name string) bool {
+		return a.at.Type == metadata.ResourceTopic && (config.IsNote(name, set) || slices.Contains(v.img.SourceDefaults(a.at.Name), name))
+	}
 	for _, name := range sortedKeys(set) {
-		if !named[name] && (a.at.Type != metadata.ResourceTopic || !config.IsNote(name, set)) {
+		if !named[name] && !stays(name) {
 			ops = append(ops, configOp{name: name, op: kmsg.IncrementalAlterConfigOpDelete})
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/topicrule"
@@ -158,7 +159,7 @@ func checkNewTopicName(v *view, name string) error {
 // last value wins.
 func newTopicConfigs(v *view, t *kmsg.CreateTopicsRequestTopic) (map[string]string, []metadata.Message, error) {
 	var ops []configOp
-	var nulls []string
+	var nulls, sourceDefaults []string
 	configs := map[string]string{}
 	last := make(map[string]int, len(t.Configs))
 	for i, c := range t.Configs {
@@ -168,6 +169,8 @@ func newTopicConfigs(v *view, t *kmsg.CreateTopicsRequestTopic) (map[string]stri
 		switch {
 		case c.Value == nil:
 			nulls = append(nulls, c.Name)
+		case c.Name == config.SourceDefaults:
+			sourceDefaults = strings.Split(*c.Value, ",")
 		case last[c.Name] == i:
 			configs[c.Name] = *c.Value
 			ops = append(ops, configOp{name: c.Name, op: kmsg.IncrementalAlterConfigOpSet, value: c.Value})
@@ -181,7 +184,8 @@ func newTopicConfigs(v *view, t *kmsg.CreateTopicsRequestTopic) (map[string]stri
 		ops = append(ops, configOp{name: c[0], op: kmsg.IncrementalAlterConfigOpSet, value: &c[1]})
 	}
 	records, err := alterResource(v, metadata.ConfigResource{Type: metadata.ResourceTopic, Name: t.Topic}, ops, true)
-	return configs, records, err
+	marked := slices.DeleteFunc(sortedKeys(configs), func(name string) bool { return !slices.Contains(sourceDefaults, name) })
+	return configs, slices.Concat(records, forgetOrigins(v.img, t.Topic), markSourceDefaults(t.Topic, marked)), err
 }
 
 // newPartitions decides the number and placement of a topic's partitions.

@@ -128,6 +128,7 @@ func (d *deletion) remove(records []metadata.Message, t *metadata.Topic) []metad
 	}
 	noUser := runas.Setting{At: metadata.ConfigResource{Type: metadata.ResourceTopic, Name: t.Name}}
 	records = append(records, noUser.Records(d.v.img)...)
+	records = append(records, forgetOrigins(d.v.img, t.Name)...)
 	return append(records, &metadata.RemoveTopicRecord{TopicID: t.ID})
 }
 

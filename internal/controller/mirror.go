@@ -67,6 +67,8 @@ type MirrorTopic struct {
 	Notes   map[string]string  `json:",omitempty"`
 	// RunAs is set unless it is nil. It is not among Configs, where release 0.4.0 would refuse it.
 	RunAs *string `json:",omitempty"`
+	// SourceDefaults are the configs that get metadata.OriginSourceDefault.
+	SourceDefaults []string `json:",omitempty"`
 	// Phase is set unless it is empty. Promote ends the mirroring.
 	Phase   config.MirrorPhase `json:",omitempty"`
 	Promote bool               `json:",omitempty"`
@@ -166,6 +168,7 @@ func changeMirrorTopic(v *view, mirror string, t *MirrorTopic) (records []metada
 		records, err = alterMirrorTopic(v, mirror, t)
 	}
 	records = append(records, copiedUser(v, metadata.ConfigResource{Type: metadata.ResourceTopic, Name: t.Name}, t.Configs, t.RunAs)...)
+	records = append(records, markSourceDefaults(t.Name, t.SourceDefaults)...)
 	// These need no validation, so no other config can stand in the way of a failover.
 	set := func(name string, value *string) {
 		records = append(records, &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: t.Name, Name: name, Value: value})

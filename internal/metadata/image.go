@@ -124,6 +124,8 @@ const (
 	// So are these, which package runas reads.
 	ResourceTopicUser ResourceType = 102
 	ResourceGroupUser ResourceType = 103
+	// So is this one, which says where the configs of a topic come from.
+	ResourceConfigOrigins ResourceType = 104
 )
 
 // ConfigResource names a resource that has configs. The broker resource with an

@@ -121,7 +121,7 @@ func (s *Service) check(ctx context.Context, v view, src *source, sv *survey, r 
 	groups := readGroups(ctx, v, src, r.Topics, false)
 	r.Groups, r.Obstacles = len(groups.offsets), slices.Concat(r.Obstacles, link.Lines("topic", sv.problems), link.Lines("group", groups.problems))
 	r.Notices = slices.Concat(link.Lines("topic", sv.notices), link.Lines("share group", groups.shareNotices()), groups.unmatched(v.Groups), s.notCopied(v, sv, r))
-	r.Notices = slices.Concat(r.Notices, s.defaultNotices(v, sv), oldClientNotices(ctx, src))
+	r.Notices = append(r.Notices, oldClientNotices(ctx, src)...)
 	checkQuotaRight(ctx, v, src, r)
 	if groups.unlisted != nil {
 		r.Obstacles = append(r.Obstacles, groups.unlisted.Error())

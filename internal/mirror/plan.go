@@ -66,7 +66,7 @@ func (m *mirror) planPromotion(ctx context.Context, v view, c *link.Command, r *
 	maps.Copy(obstacles, topicObstacles(v, c, sv, status))
 	r.Obstacles = append(r.Obstacles, link.Lines("topic", obstacles)...)
 	r.Notices = slices.Concat(link.Lines("topic", m.otherConfigs(v, sv, topics)), link.Lines("topic", laterStarts(status, topics)), delayNotices(v, topics))
-	r.Notices = slices.Concat(r.Notices, returning(v, c, status, topics), m.defaultNotices(v, sv))
+	r.Notices = append(r.Notices, returning(v, c, status, topics)...)
 	m.checkACLs(ctx, v, src, nil, false, r)
 	return v, m.planGroups(ctx, v, src, topics, c, r)
 }

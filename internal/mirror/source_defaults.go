@@ -1,30 +1,51 @@
 package mirror
 
 import (
-	"fmt"
 	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/config"
+	"ottla/internal/controller"
+	"ottla/internal/metadata"
 )
 
-// sourceDefaults has the topics that get a deleting config from the source's brokers, by that config.
-// The mirror sets it on those topics here, so a tool that knows the topics from the source takes it for a difference.
-type sourceDefaults map[sourceDefault][]string
-
-type sourceDefault struct{ name, value string }
-
-// notices names the configs whose removal would delete records. here has the defaults of this cluster.
-func (d sourceDefaults) notices(here, overrides map[string]string) (notices []string) {
-	for c, topics := range d {
-		if _, overridden := overrides[c.name]; overridden || keepingBoth(c.name, here[c.name], c.value) == here[c.name] {
-			continue
+// notOwn returns the deleting configs that the owner of a topic has not set in the source. If the source has got the topic
+// from a mirror too, it lists those that it has copied from defaults.
+func notOwn(configs []kmsg.DescribeConfigsResponseResourceConfig) []string {
+	var own, copied []string
+	for _, c := range configs {
+		if c.Name == config.SourceDefaults && c.Value != nil {
+			copied = strings.Split(*c.Value, ",")
+		} else if c.Source == kmsg.ConfigSourceDynamicTopicConfig {
+			own = append(own, c.Name)
 		}
-		notices = append(notices, fmt.Sprintf("%s=%.80s is a default of the source's brokers, and this cluster's default is %s. So the mirror sets it on topics such as %s (%d in all). "+
-			"Records would be deleted if a tool such as Terraform removed it: give this cluster the same default, or add the config to the tool's files",
-			c.name, c.value, here[c.name], slices.Min(topics), len(topics)))
 	}
-	slices.Sort(notices)
-	return notices[:min(len(notices), len(deleting))]
+	return slices.DeleteFunc(slices.Clone(deleting), func(name string) bool { return slices.Contains(own, name) && !slices.Contains(copied, name) })
 }
 
-func (s *Service) defaultNotices(v view, sv *survey) []string {
-	return sv.defaults.notices(s.effective(v.img, nil), v.Configs)
+// newSourceDefaults returns the configs that a change must mark, because records would be deleted if a tool
+// removed them. A config with an origin keeps that origin, and an override was the operator's choice.
+func newSourceDefaults(v view, sv *survey, change *controller.MirrorTopic, overrides map[string]string) (names []string) {
+	for _, name := range sv.notOwn[change.Name] {
+		value, set := v.img.Config(metadata.ResourceTopic, change.Name, name)
+		if changed := change.Configs[name]; changed != nil {
+			value, set = *changed, true
+		}
+		_, overridden := overrides[name]
+		_, hasOrigin := v.img.Config(metadata.ResourceConfigOrigins, change.Name, name)
+		if set && !overridden && !hasOrigin && keepsMore(name, value, sv.defaultsHere[name]) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// keepsMore tells whether one value of a deleting config keeps a record that another value deletes.
+func keepsMore(name, value, other string) bool {
+	if name == "cleanup.policy" {
+		return slices.ContainsFunc(policies(other), func(p string) bool { return !slices.Contains(policies(value), p) })
+	}
+	return keepingBoth(name, other, value) != other
 }

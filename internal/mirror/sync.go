@@ -136,7 +136,7 @@ func (s *syncer) compareSource(ctx context.Context, v view, src *source, slow bo
 	if s.slowProblems = link.Lines("topic", sv.problems); !slow {
 		return nil
 	}
-	s.slowNotices = append(link.Lines("topic", sv.notices), s.defaultNotices(v, sv)...)
+	s.slowNotices = link.Lines("topic", sv.notices)
 	switch err = s.followACLs(ctx, src); {
 	case err == nil:
 		s.acls = new(section)

@@ -24,8 +24,10 @@ type survey struct {
 	// topics are all of the source. effective has the configs of those that were asked for.
 	topics    map[string]*kmsg.MetadataResponseTopic
 	effective map[string]map[string]string
-	defaults  sourceDefaults
-	changes   []controller.MirrorTopic
+	// notOwn has the result of that function for the same topics. defaultsHere are this cluster's.
+	notOwn       map[string][]string
+	defaultsHere map[string]string
+	changes      []controller.MirrorTopic
 	// starts has the log starts of the new topics.
 	starts kadm.ListedOffsets
 	// problems and notices are by topic.
@@ -42,6 +44,7 @@ func (s *Service) survey(ctx context.Context, v view, src *source, allConfigs bo
 		return nil, err
 	}
 	sv := &survey{cluster: cluster, topics: topics, problems: map[string]string{}, notices: map[string]string{}, forget: map[string]string{}}
+	sv.defaultsHere = s.effective(v.img, nil)
 	var names, described []string
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		phase := v.phase(name)
@@ -76,8 +79,8 @@ func (s *Service) survey(ctx context.Context, v view, src *source, allConfigs bo
 const configsPerRequest = 500
 
 func (sv *survey) describe(ctx context.Context, src *source, names []string) error {
-	sv.effective, sv.defaults = map[string]map[string]string{}, sourceDefaults{}
-	keys := append([]string{config.DelayPaused, config.MirrorName, config.FormerTopics, config.TopicDurability, config.PausedAll, config.RunAs}, followed...)
+	sv.effective, sv.notOwn = map[string]map[string]string{}, map[string][]string{}
+	keys := append([]string{config.DelayPaused, config.MirrorName, config.FormerTopics, config.TopicDurability, config.PausedAll, config.RunAs, config.SourceDefaults}, followed...)
 	for some := range slices.Chunk(names, configsPerRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for _, name := range some {
@@ -100,15 +103,10 @@ func (sv *survey) describe(ctx context.Context, src *source, names []string) err
 }
 
 func (sv *survey) takeConfigs(topic string, configs []kmsg.DescribeConfigsResponseResourceConfig) {
-	sv.effective[topic] = map[string]string{}
+	sv.effective[topic], sv.notOwn[topic] = map[string]string{}, notOwn(configs)
 	for _, c := range configs {
-		if c.Value == nil {
-			continue
-		}
-		sv.effective[topic][c.Name] = *c.Value
-		if c.Source != kmsg.ConfigSourceDynamicTopicConfig && slices.Contains(deleting, c.Name) {
-			key := sourceDefault{c.Name, *c.Value}
-			sv.defaults[key] = append(sv.defaults[key], topic)
+		if c.Value != nil {
+			sv.effective[topic][c.Name] = *c.Value
 		}
 	}
 }
@@ -166,20 +164,22 @@ func (s *Service) compareTopic(v view, sv *survey, name string) error {
 	}
 	change := controller.MirrorTopic{Name: name, Partitions: int32(len(there.Partitions)), Notes: n.as(name)}
 	if here == nil {
-		defaults := s.effective(v.img, nil)
+		defaults := maps.Clone(sv.defaultsHere)
 		maps.DeleteFunc(defaults, func(key, _ string) bool { return sv.effective[name][key] != valueOf(nil, key) }) // the source must have told it
 		change.Replicas, change.Phase, change.Configs = s.replicasOf(v, there), config.Mirroring, firstConfigs(n.Configs, overrides, defaults)
 		n.Own.giveTo(&change, n.Configs, overrides)
 		change.RunAs = s.followUser(v, metadata.ResourceTopic, name, change.Configs, sv.effective[name])
+		change.SourceDefaults = newSourceDefaults(v, sv, &change, overrides)
 		sv.changes = append(sv.changes, change)
 		return nil
 	}
 	change.ID, change.Configs = here.ID, followConfigs(v.img.Configs(metadata.ResourceTopic, name), before, n.Configs, overrides)
 	change.RunAs = s.followUser(v, metadata.ResourceTopic, name, change.Configs, sv.effective[name])
+	change.SourceDefaults = newSourceDefaults(v, sv, &change, overrides)
 	if len(there.Partitions) <= here.NumPartitions() {
 		change.Partitions = 0
 	}
-	if change.Partitions > 0 || !maps.Equal(before, n.Configs) || n.Former != formerBefore || change.RunAs != nil {
+	if change.Partitions > 0 || !maps.Equal(before, n.Configs) || n.Former != formerBefore || change.RunAs != nil || change.SourceDefaults != nil {
 		sv.changes = append(sv.changes, change)
 	}
 	return nil

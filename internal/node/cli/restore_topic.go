@@ -241,6 +241,9 @@ func (t *topicRestore) create(ctx context.Context, r *restoredTopic) error {
 	if t.aside == "" { // what was set aside has other records than its topic
 		configs[config.FormerTopics] = new(t.formerTopics().String())
 	}
+	if names := t.point.Image.SourceDefaults(t.topic); names != nil && t.aside == "" {
+		configs[config.SourceDefaults] = new(strings.Join(names, ","))
+	}
 	accepted, err := t.validate(ctx, r, configs)
 	if err != nil {
 		return err
