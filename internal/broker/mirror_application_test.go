@@ -13,6 +13,7 @@ import (
 	commands "ottla/internal/client"
 	"ottla/internal/client/sites"
 	"ottla/internal/controller"
+	"ottla/internal/group"
 	"ottla/internal/metadata"
 	mirrors "ottla/internal/mirror/link"
 	"ottla/internal/protocol"
@@ -122,6 +123,35 @@ func TestPlansOfATakeoverListWhatDiffers(t *testing.T) {
 			t.Fatal(err)
 		}
 		mirror.await("the group to be forgotten", func() bool { return !strings.Contains(mirror.plan(mirrors.Failover), deleted) })
+	})
+}
+
+// The plan asks the slow source several times, so some of the changes come between its view and its commit of the offsets.
+func TestPlanBeginsAgainIfTheMirrorChangesMeanwhile(t *testing.T) {
+	withSites(t, 1, func(t *testing.T, source, mirror *site) {
+		source.write("t", "a")
+		source.commit(1, 0)
+		mirror.follow(source.addrs()...)
+		mirror.awaitCommitted(1)
+		elapse(time.Minute)
+		mirror.net.SetLatency(func(string, string) time.Duration { return time.Millisecond })
+		for i := range 8 {
+			changed := make(chan error)
+			time.AfterFunc(time.Duration(i)*4*time.Millisecond, func() {
+				change := &controller.MirrorChange{Mirror: "m", Version: controller.MirrorVersion(mirror.image(), "m"), Notes: map[string]string{"test": fmt.Sprint(i)}}
+				later, err := mirror.nodes[1].controller.ChangeMirror(t.Context(), change)
+				if err == nil { // the group's coordinator learns of the version, as from the next round of the mirror
+					_, err = mirror.nodes[1].groups.MirrorOffsets(t.Context(), &group.MirroredOffsets{Group: "g", Mirror: "m", Version: later.Version})
+				}
+				changed <- err
+			})
+			if r, err := mirror.try(mirrors.Command{Action: mirrors.Promote, DryRun: true}); err != nil || len(r.Obstacles) > 0 {
+				t.Errorf("change %d: %+v, %v", i, r, err)
+			}
+			if err := <-changed; err != nil {
+				t.Fatal(err)
+			}
+		}
 	})
 }
 
