@@ -49,7 +49,7 @@ func hostedRegistry(t *testing.T) string {
 		},
 		"a/b":        {"id": 100002, "schema": `{ "type": "record", "name": "Item", "fields": [] }`},
 		"gone":       {"id": 100003, "schemaType": "PROTOBUF", "schema": `syntax="proto3";   message Gone{}`},
-		"odd":        {"id": 100000, "schemaType": "PROTOBUF", "schema": `package my-db; message Odd {}`},
+		"odd":        {"id": 100000, "schemaType": "PROTOBUF", "schema": `package my/db; message Odd {}`},
 		":.eu:order": {"id": 100001, "schema": `"string"`},
 	} {
 		path := "/subjects/" + subject + "/versions"
@@ -85,7 +85,7 @@ func TestMirrorSchemas(t *testing.T) {
 	to.want("/schemas/ids/100003", "Gone")
 	to.want("/subjects", "a/b", "!gone")
 	to.want("/config/order", "NONE")
-	to.want("/schemas/ids/100000", "my-db")
+	to.want("/schemas/ids/100000", "my/db")
 	to.await("cluster health", `cannot parse 1 of its schemas.*"odd" version 3.*\[schemas_unparsed\]`)
 	to.want(plan+" --execute", "^Copied 0 of the source's 5 versions, 0 soft deletions and 0 compat", succeeds)
 

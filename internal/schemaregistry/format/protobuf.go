@@ -84,8 +84,10 @@ func forRuntime(file protoreflect.FileDescriptor, files *protoregistry.Files) (p
 		}
 	}
 	if _, compiled := file.(linker.Result); compiled { // the standard imports are the runtime's
+		described := protodesc.ToFileDescriptorProto(file)
+		renamePackages(described, runtimeName)
 		var err error
-		if file, err = protodesc.NewFile(protodesc.ToFileDescriptorProto(file), files); err != nil {
+		if file, err = protodesc.NewFile(described, files); err != nil {
 			return nil, err
 		}
 	}
@@ -184,7 +186,7 @@ func (s *protoSchema) Name(payload []byte) string {
 	if err != nil {
 		return ""
 	}
-	return string(m.FullName())
+	return string(s.file.Package()) + strings.TrimPrefix(string(m.FullName()), string(s.runtime.Package()))
 }
 
 var errMessageIndex = errors.New("the message indexes name no message of the schema")
@@ -353,7 +355,7 @@ func (s *protoSchema) findMessage(name string) protoreflect.MessageDescriptor {
 		return s.runtime.Messages().Get(0)
 	}
 	for _, full := range []string{name, string(s.file.Package()) + "." + name} {
-		found, _ := s.files.FindDescriptorByName(protoreflect.FullName(strings.TrimPrefix(full, "."))) // nil if there is none
+		found, _ := s.files.FindDescriptorByName(protoreflect.FullName(runtimeName(strings.TrimPrefix(full, ".")))) // nil if there is none
 		if m, ok := found.(protoreflect.MessageDescriptor); ok && m.ParentFile() == s.runtime {
 			return m
 		}

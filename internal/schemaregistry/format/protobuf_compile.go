@@ -102,6 +102,14 @@ func parseProtoFile(name, text string) (parser.Result, error) {
 		file.Name = &name
 		return parser.ResultWithoutAST(file), prepare(file.ProtoReflect(), len(file.GetPackage()))
 	}
+	parsed, err := parseProtoText(name, text)
+	if isFatal(err) {
+		return parseOddPackages(name, text, err)
+	}
+	return parsed, err
+}
+
+func parseProtoText(name, text string) (parser.Result, error) {
 	if err := checkProtoText(text); err != nil {
 		return nil, err
 	}

@@ -147,6 +147,49 @@ func TestOptionsThatProtocRefuses(t *testing.T) {
 	}
 }
 
+func TestPackagesThatAreNoIdentifiers(t *testing.T) {
+	file := func(name, more string) string {
+		return `syntax = "proto3"; package ` + name + `; // not-a.1name
+			option java_package = "not-a.1name";
+			message Envelope { .` + name + `.Envelope.Value after = 1; ` + name + `.Level level = 2; ` + more + `
+				message Value { int32 id = 1; } }
+			enum Level { LOW = 0; UNKNOWN = -1; }`
+	}
+	const payload, value = "\x00\x0a\x02\x08\x07", `{"after":{"id":7},"level":"LOW"}`
+	for _, name := range []string{"my-server.public.orders", "shop.2024.line-items", "a--b-.c"} {
+		s := mustParse(t, Protobuf, file(name, ""))
+		serialized, _ := Render(s, "serialized")
+		if printed := mustParse(t, Protobuf, serialized).Text(); printed != s.Canonical() || strings.Count(printed, name) != 3 || !strings.Contains(printed, `"not-a.1name"`) {
+			t.Errorf("%s is printed as\n%s", name, printed)
+		}
+		if got, err := s.Decode([]byte(payload)); string(got) != value || s.Name([]byte(payload)) != name+".Envelope" {
+			t.Errorf("%s: %s of %s, %v", name, got, s.Name([]byte(payload)), err)
+		}
+		if got, err := s.Encode(nil, Encoding{Message: name + ".Envelope"}, []byte(value)); string(got) != payload {
+			t.Errorf("%s: %q, %v", name, got, err)
+		}
+		for field, want := range map[string]string{
+			"int32 a-b = 3;": "only the name of a package", "message A-B {}": "only the name of a package", "int32 a" + dashMark + "b = 3;": "default:1:",
+			"no-such.Type a = 3;": "unknown type no-such.Type", "int32 a = 1;": "message " + name + ".Envelope: fields after and a",
+		} {
+			if _, err := parseProtobuf(t.Context(), file(name, field), nil); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: %v", field, err)
+			}
+		}
+	}
+}
+
+func TestImportOfAPackageWithADash(t *testing.T) {
+	imports := []imported{{name: "source.proto", text: `syntax = "proto3"; package my-db; message Source { int32 id = 1; }`}}
+	s, err := parseProtobuf(t.Context(), `syntax = "proto3"; import "source.proto"; message M { my-db.Source source = 1; }`, imports)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := s.Decode([]byte("\x00\x0a\x02\x08\x07")); string(got) != `{"source":{"id":7}}` {
+		t.Errorf("%s, %v", got, err)
+	}
+}
+
 func TestDescriptorWithoutJSONNames(t *testing.T) {
 	s := mustParse(t, Protobuf, proto3(`bool a_b = 1; map<bool, bool> c = 2;`))
 	serialized, _ := Render(s, "serialized")
