@@ -148,8 +148,8 @@ func (h *Handler) topicEntries(img *metadata.Image, name string, only []string) 
 	if slices.Contains(only, config.PausedAll) {
 		entries = append(entries, h.Config().DescribePausedAll()...)
 	}
-	if names := img.SourceDefaults(name); names != nil && slices.Contains(only, config.SourceDefaults) {
-		entries = append(entries, config.Entry{Name: config.SourceDefaults, Value: new(strings.Join(names, ",")), ReadOnly: true, Source: config.SourceDefault})
+	if names := img.SourceDefaults(name); names != nil {
+		entries = append(entries, config.DescribeSourceDefaults(names))
 	}
 	return withUserSource(entries, runas.Find(img, metadata.ResourceTopic, name)), nil
 }

@@ -1,5 +1,7 @@
 package config
 
+import "strings"
+
 // The configs that a mirror sets.
 const (
 	// MirrorName and MirrorState are set on a topic until it is promoted.
@@ -8,11 +10,16 @@ const (
 	// PruneKeep is set on the topics of a mirror when a reversal deletes it.
 	PruneKeep = "ottla.prune.keep"
 	// SourceDefaults lists the configs that a mirror has copied from defaults of the source's brokers. It is no key of a topic:
-	// DescribeConfigs has it only on request, and CreateTopics takes it from a restore.
+	// DescribeConfigs shows it as a default, and CreateTopics takes it from a restore.
 	SourceDefaults = "ottla.source.defaults"
 	// MirrorLogin is the secret of a mirror. It is stored with the mirror, and is no key of a broker.
 	MirrorLogin = "ottla.mirror.login"
 )
+
+// DescribeSourceDefaults returns the entry SourceDefaults.
+func DescribeSourceDefaults(names []string) Entry {
+	return Entry{Name: SourceDefaults, Value: new(strings.Join(names, ",")), Type: List, ReadOnly: true, Source: SourceDefault, IsDefault: true}
+}
 
 // MirrorPhase is a value of MirrorState. It is empty for a topic that clients may write.
 type MirrorPhase string

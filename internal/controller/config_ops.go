@@ -60,7 +60,7 @@ func applyOps(v *view, at metadata.ConfigResource, ops []configOp, next map[stri
 		if isRunAs(at, op.name) {
 			continue
 		}
-		if op.name == config.DurabilityPending || op.name == config.BalanceMoves || forgesFormer(op, ops, created) {
+		if op.name == config.DurabilityPending || op.name == config.BalanceMoves || op.name == config.SourceDefaults || forgesFormer(op, ops, created) {
 			continue // not refused: requests that copy or replace all configs name it
 		}
 		old, had := current[op.name]

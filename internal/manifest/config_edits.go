@@ -65,7 +65,7 @@ func (p *Plan) configEdits(r resource, want Configs) (edits []configEdit) {
 	if r.mirror() != "" { // it has set the source's, and a reset could delete the only copy
 		return edits
 	}
-	for _, name := range r.declared().names() {
+	for _, name := range slices.DeleteFunc(r.declared().names(), r.isSourceDefault) {
 		// The controller sets min.insync.replicas for the cluster, and refuses to delete it.
 		if _, listed := want[name]; !listed && !want.implies(name) && (r.name != "" || name != minISR) && p.owns(r.name) && p.prunes() {
 			edits = append(edits, configEdit{name: name, key: client.TopicConfigName(name)})

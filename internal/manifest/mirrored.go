@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -23,6 +24,12 @@ func (r resource) mirror() string {
 		return c.ValueText()
 	}
 	return ""
+}
+
+// isSourceDefault tells whether a mirror has copied a config from the source's brokers. A file
+// that was written for the source does not list it, and a reset would delete records.
+func (r resource) isSourceDefault(name string) bool {
+	return slices.Contains(strings.Split(r.find(config.SourceDefaults).ValueText(), ","), name)
 }
 
 // withoutMirrored removes the topics of mirrors from those that pruning would delete. Promoted ones

@@ -105,7 +105,9 @@ func TestToolsKeepTheRetentionOfTheSourcesBrokers(t *testing.T) {
 	terraform.replace("audit", nil)
 	to.want("topic config audit", "604800000")
 
-	terraform.replace("ledger", nil)
+	to.want("apply --prune --execute -f "+to.file("topics.yaml", "topics: [{name: ledger}, {name: audit}, {name: clicks}]"), succeeds)
+	to.want("topic config clicks", "604800000")
+	terraform.replace("ledger", map[string]string{"ottla.source.defaults": "retention.ms"}) // as a tool that returns what it has read
 	terraform.wantOwn("ledger", "")
 	to.want("topic config ledger --overrides", "retention.ms -1")
 
