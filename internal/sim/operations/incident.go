@@ -27,6 +27,8 @@ type incident struct {
 	stayed bool
 	// owed has the records that must not be lost.
 	owed inventory
+	// expired has those that the writable site had deleted before the incident.
+	expired inventory
 	// deleted has the topics of which the operator has deleted records on one site.
 	deleted map[string]bool
 	// noStandby has the topics that the last status has named so.
@@ -52,7 +54,7 @@ func (w *world) runIncident(seed uint64, steps []Slip) {
 	for _, s := range w.sites() {
 		w.at(s, func() { in.before = append(in.before, w.readSettings()) })
 	}
-	in.owed = in.readBothSites()
+	in.owed, in.expired = in.readBothSites(), in.readExpired()
 	for _, step := range steps {
 		in.runClient()
 		r := rand.New(rand.NewPCG(step.seed, 0))

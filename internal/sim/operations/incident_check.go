@@ -67,6 +67,16 @@ func (in *incident) readBothSites() inventory {
 	return all
 }
 
+// readExpired returns what only a following standby has. A mirror does not copy a shorter retention.
+func (in *incident) readExpired() inventory {
+	if !in.standby.follows() {
+		return nil
+	}
+	expired, source := in.readSite(in.standby.site).live, in.readSite(in.site).live
+	maps.DeleteFunc(expired, func(it item, _ time.Time) bool { return source.has(it) })
+	return expired
+}
+
 // acceptLoss is for a topic that a plan has named. Its records that still have a copy stay owed.
 func (in *incident) acceptLoss(topic string) {
 	for _, s := range in.sites() {
@@ -98,7 +108,9 @@ func (in *incident) checkRoles() *site {
 	}
 	taken := in.offer(open[0], names...)
 	for _, name := range in.topicNames() {
-		isGone := func(name string) bool { return in.deleted[name] && !slices.Contains(names, name) }
+		isGone := func(name string) bool {
+			return (in.deleted[name] || in.noStandby[name] != "") && !slices.Contains(names, name)
+		}
 		if !slices.Contains(taken, name) && !isGone(name) && !isGone(in.settings.target(name)) && !in.mayBeFull(name) {
 			fail(refused, name, "nothing is left to do, and the writable site takes no record")
 		}
@@ -122,7 +134,9 @@ func (in *incident) checkOwed(writable *site) {
 		return nil
 	})
 	for _, it := range in.owed.sorted() {
-		kept := here.live.has(it) || here.saved.has(it) || there.saved.has(it) || in.deleted[it.topic] && there.live.has(it)
+		leftBehind := in.noStandby[it.topic] != "" && !slices.Contains(here.topics, it.topic) // no mirror has ever copied the topic
+		mayStayThere := in.deleted[it.topic] || in.expired.has(it) || leftBehind
+		kept := here.live.has(it) || here.saved.has(it) || there.saved.has(it) || mayStayThere && there.live.has(it)
 		if !kept && !in.mayGo(it, in.owed[it]) {
 			fail(lost, it.topic, "%s is neither on the writable site nor saved, and no plan has said so", it.label)
 		}
