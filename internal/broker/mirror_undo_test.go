@@ -8,6 +8,7 @@ import (
 
 	commands "ottla/internal/client"
 	"ottla/internal/client/sites"
+	"ottla/internal/config"
 	"ottla/internal/health"
 	"ottla/internal/mirror/advice"
 	mirrors "ottla/internal/mirror/link"
@@ -140,5 +141,30 @@ func TestOldCutFailsHealth(t *testing.T) {
 		}
 		b.command(mirrors.Command{Action: mirrors.Resume})
 		b.await("no problem", func() bool { return !fails(health.AnyNode) })
+	})
+}
+
+func TestProducersOfADelayTargetAreSeenInTheOldSource(t *testing.T) {
+	withSites(t, 1, func(t *testing.T, a, b *site) {
+		a.at("").mustCreate("later", 1, config.DelayTarget, "t")
+		a.settle()
+		b.follow(a.addrs()...)
+		b.awaitCurrent()
+		b.promote(mirrors.Command{Action: mirrors.Failover})
+		b.write("t", "new site")
+		a.delay("due", 70_000)
+		producers := func() []string { return b.status().Sync.Sites.Source.Producers }
+		b.await("the producer of the delay topic", func() bool { return slices.Equal(producers(), []string{"later"}) })
+
+		elapse(time.Minute)
+		a.awaitValues("t", "due")
+		if elapse(10 * time.Second); len(producers()) > 0 {
+			t.Errorf("a delivery counts as a producer of %v", producers())
+		}
+		a.write("t", "old site")
+		b.await("the producer of the target", func() bool { return slices.Equal(producers(), []string{"t"}) })
+		if step := advice.Next(b.status()); step.Code != advice.StopClients {
+			t.Errorf("the step is %+v", step)
+		}
 	})
 }

@@ -96,11 +96,8 @@ func (w *watcher) countOffsets(v view, logs *sourceLogs, site *link.Site) (copie
 			site.Own[name] = offsets
 		}
 	}
-	for _, name := range v.names { // the source delivers delayed records without any client
-		if target, delays := v.img.Config(metadata.ResourceTopic, name, config.DelayTarget); delays && late[name] > 0 {
-			delete(left, name)
-			delete(left, target)
-		}
+	for _, name := range withDeliveries(v, late) {
+		delete(left, name)
 	}
 	if logs.incomplete == nil || len(late) > 0 {
 		w.last.late, w.last.lateFrom = late, lateFrom
@@ -121,13 +118,17 @@ func (w *watcher) findProducers(ctx context.Context, v view, src *source, logs *
 	if err != nil {
 		return err
 	}
+	byClients, err := src.writtenByClients(ctx, logs, withDeliveries(v, w.last.late))
+	if err != nil {
+		return err
+	}
 	now := w.host.Elapsed()
 	w.copied.observe(copied, now)
 	w.left.observe(left, now)
 	for name, gained := range written {
 		w.left[name] = topicGrowth{offsets: left[name], gained: min(gained, left[name]), since: now, grewAt: now}
 	}
-	sites.Source.Producers = firstNames(append(w.copied.after(now-producerQuiet), w.left.after(now-producerQuiet)...))
+	sites.Source.Producers = slices.Compact(firstNames(slices.Concat(w.copied.after(now-producerQuiet), w.left.after(now-producerQuiet), byClients)))
 	for _, t := range w.left {
 		sites.Source.Written += t.gained
 	}
