@@ -158,7 +158,8 @@ func TestProducersOfADelayTargetAreSeenInTheOldSource(t *testing.T) {
 
 		elapse(time.Minute)
 		a.awaitValues("t", "due")
-		if elapse(10 * time.Second); len(producers()) > 0 {
+		elapse(10 * time.Second)
+		if len(producers()) > 0 {
 			t.Errorf("a delivery counts as a producer of %v", producers())
 		}
 		a.write("t", "old site")
