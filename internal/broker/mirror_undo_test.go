@@ -151,7 +151,7 @@ func TestProducersOfADelayTargetAreSeenInTheOldSource(t *testing.T) {
 		b.follow(a.addrs()...)
 		b.awaitCurrent()
 		b.promote(mirrors.Command{Action: mirrors.Failover})
-		b.write("t", "new site")
+		b.write("t", "only a test")
 		a.delay("due", 70_000)
 		producers := func() []string { return b.status().Sync.Sites.Source.Producers }
 		b.await("the producer of the delay topic", func() bool { return slices.Equal(producers(), []string{"later"}) })
@@ -164,7 +164,7 @@ func TestProducersOfADelayTargetAreSeenInTheOldSource(t *testing.T) {
 		}
 		a.write("t", "old site")
 		b.await("the producer of the target", func() bool { return slices.Equal(producers(), []string{"t"}) })
-		if step := advice.Next(b.status()); step.Code != advice.StopClients {
+		if step := advice.Next(b.status()); step.Code != advice.Undo {
 			t.Errorf("the step is %+v", step)
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -25,9 +26,36 @@ func withDeliveries(v view, late map[string]int64) (topics []string) {
 	return slices.Compact(slices.Sorted(slices.Values(topics)))
 }
 
-// writtenByClients asks the leaders of some topics which of those topics have producers. A release before 0.7.0 names none.
-func (s *source) writtenByClients(ctx context.Context, logs *sourceLogs, topics []string) ([]string, error) {
-	leaders, written := map[int32]bool{}, map[string]bool{}
+// withoutDeliveries removes the topics from left in which only deliveries have added offsets. It returns the
+// topics with deliveries that have no producer now, although they may grow.
+func (w *watcher) withoutDeliveries(ctx context.Context, v view, src *source, logs *sourceLogs, left map[string]int64) (idle []string, _ error) {
+	topics := withDeliveries(v, w.last.late)
+	writes, err := src.lastWrites(ctx, logs, topics)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range topics {
+		last, written := writes[name]
+		if written && last.age < producerQuiet {
+			continue
+		}
+		idle = append(idle, name)
+		if n := v.notes[name]; !written || n.promoted() && n.Promotion != nil && last.ms <= n.Promotion.Ms {
+			delete(left, name)
+		}
+	}
+	return idle, nil
+}
+
+// lastWrite is a client's, by the clock of the source.
+type lastWrite struct {
+	ms  int64
+	age time.Duration
+}
+
+// lastWrites asks the leaders of some topics. A release before 0.7.0 tells of no write.
+func (s *source) lastWrites(ctx context.Context, logs *sourceLogs, topics []string) (map[string]lastWrite, error) {
+	leaders, writes := map[int32]bool{}, map[string]lastWrite{}
 	for _, name := range topics {
 		if t := logs.topics[name]; t != nil {
 			for _, p := range t.Partitions {
@@ -41,12 +69,14 @@ func (s *source) writtenByClients(ctx context.Context, logs *sourceLogs, topics 
 			return nil, err
 		}
 		for name, t := range report.Topics {
-			if slices.ContainsFunc(t.Writers, func(w facts.TopicClient) bool { return w.Bytes > 0 && report.Now.Sub(w.LastSeen) < producerQuiet }) {
-				written[name] = true
+			for _, w := range t.Writers {
+				if ms := w.LastSeen.UnixMilli(); w.Bytes > 0 && ms > writes[name].ms {
+					writes[name] = lastWrite{ms, report.Now.Sub(w.LastSeen)}
+				}
 			}
 		}
 	}
-	return slices.Sorted(maps.Keys(written)), nil
+	return writes, nil
 }
 
 func (s *source) facts(ctx context.Context, broker int32, q facts.Query) (report facts.Report, _ error) {

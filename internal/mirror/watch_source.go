@@ -96,9 +96,6 @@ func (w *watcher) countOffsets(v view, logs *sourceLogs, site *link.Site) (copie
 			site.Own[name] = offsets
 		}
 	}
-	for _, name := range withDeliveries(v, late) {
-		delete(left, name)
-	}
 	if logs.incomplete == nil || len(late) > 0 {
 		w.last.late, w.last.lateFrom = late, lateFrom
 	}
@@ -107,6 +104,10 @@ func (w *watcher) countOffsets(v view, logs *sourceLogs, site *link.Site) (copie
 
 // findProducers compares with the last round. For a topic that it has not watched yet, it asks for a record from after the promotion.
 func (w *watcher) findProducers(ctx context.Context, v view, src *source, logs *sourceLogs, copied, left map[string]int64, sites *link.Sites) error {
+	idle, err := w.withoutDeliveries(ctx, v, src, logs, left)
+	if err != nil {
+		return err
+	}
 	var unwatched []string
 	var promotedMs int64
 	for _, name := range v.in(link.Promoted) {
@@ -118,17 +119,14 @@ func (w *watcher) findProducers(ctx context.Context, v view, src *source, logs *
 	if err != nil {
 		return err
 	}
-	byClients, err := src.writtenByClients(ctx, logs, withDeliveries(v, w.last.late))
-	if err != nil {
-		return err
-	}
 	now := w.host.Elapsed()
 	w.copied.observe(copied, now)
 	w.left.observe(left, now)
 	for name, gained := range written {
 		w.left[name] = topicGrowth{offsets: left[name], gained: min(gained, left[name]), since: now, grewAt: now}
 	}
-	sites.Source.Producers = slices.Compact(firstNames(slices.Concat(w.copied.after(now-producerQuiet), w.left.after(now-producerQuiet), byClients)))
+	growing := slices.DeleteFunc(w.left.after(now-producerQuiet), func(name string) bool { return slices.Contains(idle, name) })
+	sites.Source.Producers = firstNames(append(w.copied.after(now-producerQuiet), growing...))
 	for _, t := range w.left {
 		sites.Source.Written += t.gained
 	}
