@@ -152,6 +152,7 @@ func TestProducersOfADelayTargetAreSeenInTheOldSource(t *testing.T) {
 		b.awaitCurrent()
 		b.promote(mirrors.Command{Action: mirrors.Failover})
 		b.write("t", "only a test")
+		elapse(time.Second) // a record of the same millisecond would count as one from before the promotion
 		a.delay("due", 70_000)
 		producers := func() []string { return b.status().Sync.Sites.Source.Producers }
 		b.await("the producer of the delay topic", func() bool { return slices.Equal(producers(), []string{"later"}) })

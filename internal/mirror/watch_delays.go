@@ -26,25 +26,24 @@ func withDeliveries(v view, late map[string]int64) (topics []string) {
 	return slices.Compact(slices.Sorted(slices.Values(topics)))
 }
 
-// withoutDeliveries removes the topics from left in which only deliveries have added offsets. It returns the
-// topics with deliveries that have no producer now, although they may grow.
-func (w *watcher) withoutDeliveries(ctx context.Context, v view, src *source, logs *sourceLogs, left map[string]int64) (idle []string, _ error) {
-	topics := withDeliveries(v, w.last.late)
+// withoutDeliveries removes the topics from left in which only deliveries have added offsets. It
+// tells for each topic with deliveries whether it has a producer now.
+func (w *watcher) withoutDeliveries(ctx context.Context, v view, src *source, logs *sourceLogs, left map[string]int64) (map[string]bool, error) {
+	topics, hasProducer := withDeliveries(v, w.last.late), map[string]bool{}
 	writes, err := src.lastWrites(ctx, logs, topics)
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range topics {
 		last, written := writes[name]
-		if written && last.age < producerQuiet {
-			continue
-		}
-		idle = append(idle, name)
-		if n := v.notes[name]; !written || n.promoted() && n.Promotion != nil && last.ms <= n.Promotion.Ms {
+		hasProducer[name] = written && last.age < producerQuiet
+		n := v.notes[name]
+		beforePromotion := n.promoted() && n.Promotion != nil && last.ms <= n.Promotion.Ms
+		if !hasProducer[name] && (!written || beforePromotion) {
 			delete(left, name)
 		}
 	}
-	return idle, nil
+	return hasProducer, nil
 }
 
 // lastWrite is a client's, by the clock of the source.

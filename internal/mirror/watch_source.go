@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -104,7 +105,7 @@ func (w *watcher) countOffsets(v view, logs *sourceLogs, site *link.Site) (copie
 
 // findProducers compares with the last round. For a topic that it has not watched yet, it asks for a record from after the promotion.
 func (w *watcher) findProducers(ctx context.Context, v view, src *source, logs *sourceLogs, copied, left map[string]int64, sites *link.Sites) error {
-	idle, err := w.withoutDeliveries(ctx, v, src, logs, left)
+	hasProducer, err := w.withoutDeliveries(ctx, v, src, logs, left)
 	if err != nil {
 		return err
 	}
@@ -125,13 +126,22 @@ func (w *watcher) findProducers(ctx context.Context, v view, src *source, logs *
 	for name, gained := range written {
 		w.left[name] = topicGrowth{offsets: left[name], gained: min(gained, left[name]), since: now, grewAt: now}
 	}
-	growing := slices.DeleteFunc(w.left.after(now-producerQuiet), func(name string) bool { return slices.Contains(idle, name) })
-	sites.Source.Producers = firstNames(append(w.copied.after(now-producerQuiet), growing...))
+	sites.Source.Producers = w.producers(now, hasProducer)
 	for _, t := range w.left {
 		sites.Source.Written += t.gained
 	}
 	sites.Outdated = w.left.tooNew(now)
 	return nil
+}
+
+// producers returns the topics that have grown lately. For those in hasProducer the source's answer counts instead.
+func (w *watcher) producers(now time.Duration, hasProducer map[string]bool) []string {
+	names := slices.Concat(w.copied.after(now-producerQuiet), w.left.after(now-producerQuiet), slices.Collect(maps.Keys(hasProducer)))
+	slices.Sort(names)
+	return firstNames(slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+		has, answered := hasProducer[name]
+		return answered && !has
+	}))
 }
 
 // writtenAfter counts, by topic, the offsets from the first record with a later timestamp on.
