@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	commands "ottla/internal/client"
@@ -167,6 +168,31 @@ func TestProducersOfADelayTargetAreSeenInTheOldSource(t *testing.T) {
 		b.await("the producer of the target", func() bool { return slices.Equal(producers(), []string{"t"}) })
 		if step := advice.Next(b.status()); step.Code != advice.Undo {
 			t.Errorf("the step is %+v", step)
+		}
+	})
+}
+
+func TestReversalWaitsWhileADelayTargetGrowsInASourceWithoutFacts(t *testing.T) {
+	withSites(t, 1, func(t *testing.T, a, b *site) {
+		a.at("").mustCreate("later", 1, config.DelayTarget, "t")
+		a.settle()
+		synctest.Wait()
+		a.nodes[11].handler.Activity = nil // as a release before 0.7.0
+		b.follow(a.addrs()...)
+		b.awaitCurrent()
+		b.promote(mirrors.Command{Action: mirrors.Failover})
+		b.write("t", "only a test")
+		a.delay("due", 1000)
+		a.awaitValues("t", "due")
+		elapse(time.Minute)
+		a.write("t", "old site")
+		b.await("an obstacle to the reversal", func() bool { return strings.Contains(advice.ReversalObstacle(b.status()), "producers of t") })
+		if step := advice.Next(b.status()); step.Code != advice.Wait || !strings.Contains(step.Why+step.Do, config.DelayPaused) {
+			t.Errorf("the step is %+v", step)
+		}
+		elapse(time.Minute)
+		if step := advice.Next(b.status()); step.Code != advice.Reverse { // deliveries are no reason for an undo
+			t.Errorf("the step is %+v after the last record", step)
 		}
 	})
 }

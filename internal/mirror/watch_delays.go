@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -26,14 +27,22 @@ func withDeliveries(v view, late map[string]int64) (topics []string) {
 	return slices.Compact(slices.Sorted(slices.Values(topics)))
 }
 
-// withoutDeliveries removes the topics from left in which only deliveries have added offsets. It
-// tells for each topic with deliveries whether it has a producer now.
-func (w *watcher) withoutDeliveries(ctx context.Context, v view, src *source, logs *sourceLogs, left map[string]int64) (map[string]bool, error) {
-	topics, hasProducer := withDeliveries(v, w.last.late), map[string]bool{}
-	writes, err := src.lastWrites(ctx, logs, topics)
-	if err != nil {
-		return nil, err
+// delayWriters is what the source says about the topics with deliveries.
+type delayWriters struct {
+	// hasProducer tells whether a topic has a producer now.
+	hasProducer map[string]bool
+	// unknown are the topics for which a release before 0.7.0 answers. All their growth may be a producer's.
+	unknown []string
+}
+
+// withoutDeliveries removes the topics from left in which only deliveries have added offsets.
+func (w *watcher) withoutDeliveries(ctx context.Context, v view, src *source, logs *sourceLogs, left map[string]int64) (delayWriters, error) {
+	topics := withDeliveries(v, w.last.late)
+	writes, complete, err := src.lastWrites(ctx, logs, topics)
+	if err != nil || !complete {
+		return delayWriters{unknown: topics}, err
 	}
+	hasProducer := map[string]bool{}
 	for _, name := range topics {
 		last, written := writes[name]
 		hasProducer[name] = written && last.age < producerQuiet
@@ -43,7 +52,17 @@ func (w *watcher) withoutDeliveries(ctx context.Context, v view, src *source, lo
 			delete(left, name)
 		}
 	}
-	return hasProducer, nil
+	return delayWriters{hasProducer: hasProducer}, nil
+}
+
+// doubt explains why some of the producers may be deliveries, or is empty.
+func (d delayWriters) doubt(producers []string) string {
+	i := slices.IndexFunc(producers, func(name string) bool { return slices.Contains(d.unknown, name) })
+	if i < 0 {
+		return ""
+	}
+	return fmt.Sprintf("the source runs a release before 0.7.0, which does not tell whether clients or delayed deliveries write to %s. "+
+		"Set %s=true on its delay topics, and stop the producers that remain", producers[i], config.DelayPaused)
 }
 
 // lastWrite is a client's, by the clock of the source.
@@ -52,8 +71,8 @@ type lastWrite struct {
 	age time.Duration
 }
 
-// lastWrites asks the leaders of some topics. A release before 0.7.0 tells of no write.
-func (s *source) lastWrites(ctx context.Context, logs *sourceLogs, topics []string) (map[string]lastWrite, error) {
+// lastWrites asks the leaders of some topics. complete is false if one of them runs a release before 0.7.0.
+func (s *source) lastWrites(ctx context.Context, logs *sourceLogs, topics []string) (_ map[string]lastWrite, complete bool, _ error) {
 	leaders, writes := map[int32]bool{}, map[string]lastWrite{}
 	for _, name := range topics {
 		if t := logs.topics[name]; t != nil {
@@ -64,8 +83,8 @@ func (s *source) lastWrites(ctx context.Context, logs *sourceLogs, topics []stri
 	}
 	for _, leader := range slices.Sorted(maps.Keys(leaders)) {
 		report, err := s.facts(ctx, leader, facts.Query{Topics: topics})
-		if err != nil {
-			return nil, err
+		if err != nil || report.Now.IsZero() {
+			return nil, false, err
 		}
 		for name, t := range report.Topics {
 			for _, w := range t.Writers {
@@ -75,7 +94,7 @@ func (s *source) lastWrites(ctx context.Context, logs *sourceLogs, topics []stri
 			}
 		}
 	}
-	return writes, nil
+	return writes, true, nil
 }
 
 func (s *source) facts(ctx context.Context, broker int32, q facts.Query) (report facts.Report, _ error) {
