@@ -148,7 +148,7 @@ func (h *Handler) topicEntries(img *metadata.Image, name string, only []string) 
 	if slices.Contains(only, config.PausedAll) {
 		entries = append(entries, h.Config().DescribePausedAll()...)
 	}
-	if names := img.SourceDefaults(name); names != nil {
+	if names := img.SourceDefaults(name); names != nil || slices.Contains(only, config.SourceDefaults) && img.KnowsOrigins(name) {
 		entries = append(entries, config.DescribeSourceDefaults(names))
 	}
 	return withUserSource(entries, runas.Find(img, metadata.ResourceTopic, name)), nil

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,7 +21,7 @@ func (h *Handler) alterConfigs(ctx context.Context, r *Request, req *kmsg.AlterC
 	defer cancel()
 	for i := range req.Resources {
 		resource, result := &req.Resources[i], &resp.Resources[i]
-		if err := brokers.check(checking, brokers.asIncremental(resource)); err != nil {
+		if err := cmp.Or(brokers.check(checking, brokers.asIncremental(resource)), h.checkOmittedConfigs(resource)); err != nil {
 			result.ResourceType, result.ResourceName = resource.ResourceType, resource.ResourceName
 			result.ErrorCode, result.ErrorMessage = r.errorCode(err), message(err)
 			continue

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"strconv"
@@ -28,7 +29,7 @@ func (h *Handler) incrementalAlterConfigs(ctx context.Context, r *Request, req *
 	defer cancel()
 	for i := range req.Resources {
 		resource := &req.Resources[i]
-		err := brokers.check(checking, resource)
+		err := cmp.Or(brokers.check(checking, resource), h.checkDeletedConfigs(resource))
 		if int8(resource.ResourceType) == metadata.ResourceBrokerLogger {
 			err = h.alterLogger(resource, req.ValidateOnly)
 		} else if err == nil {

@@ -109,15 +109,10 @@ func CountOf[N int | int16 | int32 | int64](n N, word string) string {
 // DeletesRecords reports whether a topic may lose records that it would have kept, if a
 // config changes from one value to another. The values are as the cluster takes them.
 func DeletesRecords(name, from, to string) bool {
+	if slices.Contains(config.Deleting, name) {
+		return config.KeepsMore(name, from, to)
+	}
 	switch name {
-	case "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms":
-		before, badBefore := strconv.ParseInt(strings.TrimSpace(from), 10, 64)
-		after, badAfter := strconv.ParseInt(strings.TrimSpace(to), 10, 64)
-		return badBefore != nil || badAfter != nil || after >= 0 && (before < 0 || after < before)
-	case "cleanup.policy":
-		return slices.ContainsFunc([]string{"compact", "delete"}, func(policy string) bool {
-			return strings.Contains(to, policy) && !strings.Contains(from, policy)
-		})
 	case config.RemoteEnable, config.RetentionPaused:
 		return IsTrue(from) && !IsTrue(to)
 	case "unclean.leader.election.enable":

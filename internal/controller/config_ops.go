@@ -50,7 +50,8 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 	if records = append(records, user...); at.Type != metadata.ResourceTopic || created {
 		return records, nil
 	}
-	return finishTopic(v, at, append(records, takeOverSourceDefaults(v, at.Name, ops)...), next)
+	records = slices.Concat(records, takeOverSourceDefaults(v, at.Name, ops), markOwnersConfigs(v, at.Name, v.img.Configs(at.Type, at.Name), next))
+	return finishTopic(v, at, records, next)
 }
 
 // applyOps is steps 1 and 2. It changes next.

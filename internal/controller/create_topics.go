@@ -184,8 +184,7 @@ func newTopicConfigs(v *view, t *kmsg.CreateTopicsRequestTopic) (map[string]stri
 		ops = append(ops, configOp{name: c[0], op: kmsg.IncrementalAlterConfigOpSet, value: &c[1]})
 	}
 	records, err := alterResource(v, metadata.ConfigResource{Type: metadata.ResourceTopic, Name: t.Topic}, ops, true)
-	marked := slices.DeleteFunc(sortedKeys(configs), func(name string) bool { return !slices.Contains(sourceDefaults, name) })
-	return configs, slices.Concat(records, forgetOrigins(v.img, t.Topic), markSourceDefaults(t.Topic, marked)), err
+	return configs, append(records, firstOrigins(v, t.Topic, configs, sourceDefaults)...), err
 }
 
 // newPartitions decides the number and placement of a topic's partitions.

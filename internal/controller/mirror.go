@@ -69,6 +69,8 @@ type MirrorTopic struct {
 	RunAs *string `json:",omitempty"`
 	// SourceDefaults are the configs that get metadata.OriginSourceDefault.
 	SourceDefaults []string `json:",omitempty"`
+	// KnowsOrigins sets metadata.OriginsKnown.
+	KnowsOrigins bool `json:",omitempty"`
 	// Phase is set unless it is empty. Promote ends the mirroring.
 	Phase   config.MirrorPhase `json:",omitempty"`
 	Promote bool               `json:",omitempty"`
@@ -169,6 +171,9 @@ func changeMirrorTopic(v *view, mirror string, t *MirrorTopic) (records []metada
 	}
 	records = append(records, copiedUser(v, metadata.ConfigResource{Type: metadata.ResourceTopic, Name: t.Name}, t.Configs, t.RunAs)...)
 	records = append(records, markSourceDefaults(t.Name, t.SourceDefaults)...)
+	if t.KnowsOrigins {
+		records = append(records, originsKnownRecord(t.Name))
+	}
 	// These need no validation, so no other config can stand in the way of a failover.
 	set := func(name string, value *string) {
 		records = append(records, &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: t.Name, Name: name, Value: value})

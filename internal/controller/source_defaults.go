@@ -1,8 +1,11 @@
 package controller
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/metadata"
 )
 
@@ -10,6 +13,31 @@ import (
 // beside the configs, because earlier releases and Apache Kafka would refuse to alter a topic with an unknown key.
 func originRecord(topic, name string, origin *string) metadata.Message {
 	return &metadata.ConfigRecord{ResourceType: metadata.ResourceConfigOrigins, ResourceName: topic, Name: name, Value: origin}
+}
+
+func originsKnownRecord(topic string) metadata.Message {
+	return originRecord(topic, metadata.OriginsKnown, new("true"))
+}
+
+// markOwnersConfigs stores that a client has set the configs by which a topic begins to look like a mirror's.
+func markOwnersConfigs(v *view, topic string, before, next map[string]string) []metadata.Message {
+	if v.forMirror || config.MayBeFromMirror(before) || !config.MayBeFromMirror(next) {
+		return nil
+	}
+	return []metadata.Message{originsKnownRecord(topic)}
+}
+
+// firstOrigins returns the origins of a new topic. A restore passes config.SourceDefaults if it knows them.
+func firstOrigins(v *view, topic string, configs map[string]string, sourceDefaults []string) []metadata.Message {
+	records := forgetOrigins(v.img, topic)
+	if sourceDefaults != nil {
+		marked := slices.DeleteFunc(sortedKeys(configs), func(name string) bool { return !slices.Contains(sourceDefaults, name) })
+		return append(append(records, markSourceDefaults(topic, marked)...), originsKnownRecord(topic))
+	}
+	if configs[config.RestoreFrom] != "" {
+		return records
+	}
+	return append(records, markOwnersConfigs(v, topic, nil, configs)...)
 }
 
 func markSourceDefaults(topic string, names []string) (records []metadata.Message) {

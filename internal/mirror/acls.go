@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/acl"
+	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
@@ -138,7 +139,7 @@ func (s *source) wasMirrored(ctx context.Context, topics []string) (bool, error)
 	defer cancel()
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, name := range topics[:min(len(topics), configsPerRequest)] {
-		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: deleting})
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: config.Deleting})
 	}
 	resp, err := req.RequestWith(ctx, s)
 	if err != nil {
@@ -146,9 +147,9 @@ func (s *source) wasMirrored(ctx context.Context, topics []string) (bool, error)
 	}
 	return slices.ContainsFunc(resp.Resources, func(r kmsg.DescribeConfigsResponseResource) bool {
 		set := slices.DeleteFunc(r.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
-			return c.Source != kmsg.ConfigSourceDynamicTopicConfig || !slices.Contains(deleting, c.Name)
+			return c.Source != kmsg.ConfigSourceDynamicTopicConfig || !slices.Contains(config.Deleting, c.Name)
 		})
-		return len(set) == len(deleting)
+		return len(set) == len(config.Deleting)
 	}), nil
 }
 

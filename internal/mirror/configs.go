@@ -14,10 +14,6 @@ import (
 	"ottla/internal/metadata"
 )
 
-// deleting are the followed configs by which records are deleted. A mirrored topic has them all, so that no default of
-// this cluster deletes what the source keeps.
-var deleting = []string{"cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms", "retention.bytes", "retention.ms"}
-
 // followed are the configs that say what a topic holds. Those of replication and storage belong to a cluster.
 var followed = append([]string{
 	"compression.type", "max.compaction.lag.ms", "max.message.bytes", "min.cleanable.dirty.ratio", "segment.bytes", "segment.ms",
@@ -25,7 +21,7 @@ var followed = append([]string{
 	"confluent.key.schema.validation", "confluent.key.subject.name.strategy", "ottla.schema.payload.validation",
 	"confluent.value.schema.validation", "confluent.value.subject.name.strategy",
 	config.DelayTarget, config.DelayDefault, config.DelayMax,
-}, deleting...)
+}, config.Deleting...)
 
 // valueOf returns a config of a topic, or Kafka's default.
 func valueOf(configs map[string]string, name string) string {
@@ -142,7 +138,7 @@ func followConfigs(here, before, now, overrides map[string]string) map[string]*s
 		switch _, overridden := overrides[name]; {
 		case overridden || value == valueOf(before, name):
 			continue
-		case slices.Contains(deleting, name):
+		case slices.Contains(config.Deleting, name):
 			value = keepingBoth(name, own, value)
 		case own != valueOf(before, name) || name == config.DelayTarget && value == "":
 			continue

@@ -47,7 +47,7 @@ func TestUnknownRetentionIsNoDefault(t *testing.T) {
 		{"cleanup.policy", "archive,compact", "compact"},
 	} {
 		configs, _, err := toFollow(map[string]string{c.name: c.value})
-		if !slices.Contains(deleting, c.name) {
+		if !slices.Contains(config.Deleting, c.name) {
 			c.name = "retention.ms"
 		}
 		if got, set := configs[c.name]; got != c.want || !set || errors.Join(err, config.ValidateTopicConfig(c.name, got)) != nil {
@@ -55,7 +55,7 @@ func TestUnknownRetentionIsNoDefault(t *testing.T) {
 		}
 	}
 	configs, invalid, err := toFollow(map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "segment.bytes": "100"})
-	if len(configs) != len(deleting) || len(invalid) != 1 || err != nil {
+	if len(configs) != len(config.Deleting) || len(invalid) != 1 || err != nil {
 		t.Errorf("got %v, %v, %v", configs, invalid, err)
 	}
 }

@@ -83,7 +83,7 @@ func heldConfigs(here, there map[string]string, l link.Link, promotion link.Prom
 
 // pin adds the deleting configs that a topic inherits to its changes, and keeps the result.
 func (o *ownSettings) pin(set, effective map[string]string, changes map[string]*string) {
-	for _, name := range deleting {
+	for _, name := range config.Deleting {
 		if _, isSet := set[name]; !isSet && changes[name] == nil {
 			changes[name], o.Inherited = new(effective[name]), append(o.Inherited, name)
 		}

@@ -22,7 +22,21 @@ func notOwn(configs []kmsg.DescribeConfigsResponseResourceConfig) []string {
 			own = append(own, c.Name)
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(deleting), func(name string) bool { return slices.Contains(own, name) && !slices.Contains(copied, name) })
+	return slices.DeleteFunc(slices.Clone(config.Deleting), func(name string) bool { return slices.Contains(own, name) && !slices.Contains(copied, name) })
+}
+
+// tellsOrigins is false for a topic that the source may have got from a mirror of a release before 0.7.0.
+// The source then reports what it has copied from defaults as the topic's own.
+func tellsOrigins(configs []kmsg.DescribeConfigsResponseResourceConfig) bool {
+	set := map[string]string{}
+	for _, c := range configs {
+		if c.Name == config.SourceDefaults {
+			return true
+		} else if c.Source == kmsg.ConfigSourceDynamicTopicConfig && c.Value != nil {
+			set[c.Name] = *c.Value
+		}
+	}
+	return !config.MayBeFromMirror(set)
 }
 
 // newSourceDefaults returns the configs that a change must mark, because records would be deleted if a tool
@@ -35,17 +49,9 @@ func newSourceDefaults(v view, sv *survey, change *controller.MirrorTopic, overr
 		}
 		_, overridden := overrides[name]
 		_, hasOrigin := v.img.Config(metadata.ResourceConfigOrigins, change.Name, name)
-		if set && !overridden && !hasOrigin && keepsMore(name, value, sv.defaultsHere[name]) {
+		if set && !overridden && !hasOrigin && config.KeepsMore(name, value, sv.defaultsHere[name]) {
 			names = append(names, name)
 		}
 	}
 	return names
-}
-
-// keepsMore tells whether one value of a deleting config keeps a record that another value deletes.
-func keepsMore(name, value, other string) bool {
-	if name == "cleanup.policy" {
-		return slices.ContainsFunc(policies(other), func(p string) bool { return !slices.Contains(policies(value), p) })
-	}
-	return keepingBoth(name, other, value) != other
 }

@@ -1,16 +1,29 @@
 package mirror
 
-import "testing"
+import (
+	"testing"
 
-func TestKeepsMore(t *testing.T) {
-	for c, want := range map[[3]string]bool{
-		{"retention.ms", "-1", "1000"}: true, {"retention.ms", "2000", "1000"}: true, {"retention.bytes", "-1", "9"}: true,
-		{"retention.ms", "1000", "1000"}: false, {"retention.ms", "500", "1000"}: false, {"retention.bytes", "9", "-1"}: false,
-		{"cleanup.policy", "compact", "delete"}: true, {"cleanup.policy", "", "delete"}: true, {"cleanup.policy", "delete", "compact,delete"}: true,
-		{"cleanup.policy", "delete", "delete"}: false, {"cleanup.policy", "delete,compact", "compact, delete"}: false,
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/config"
+)
+
+func TestOriginsOfAnEarlierCopyStayUnknownInAFurtherCopy(t *testing.T) {
+	type entries = []kmsg.DescribeConfigsResponseResourceConfig
+	var all entries
+	for _, name := range config.Deleting {
+		all = append(all, entries{{Name: name, Value: new(valueOf(nil, name)), Source: kmsg.ConfigSourceDynamicTopicConfig}}...)
+	}
+	promoted := entries{{Name: config.FormerTopics, Value: new("t:id:0:mirror"), Source: kmsg.ConfigSourceDynamicTopicConfig}}
+	known := entries{{Name: config.SourceDefaults, Value: new(""), Source: kmsg.ConfigSourceDefaultConfig}}
+	for name, c := range map[string]struct {
+		configs entries
+		want    bool
+	}{
+		"ordinary topic": {all[1:], true}, "all configs": {all, false}, "promoted": {promoted, false}, "with origins": {append(known, all...), true},
 	} {
-		if got := keepsMore(c[0], c[1], c[2]); got != want {
-			t.Errorf("%s=%s beside %s: got %v", c[0], c[1], c[2], got)
+		if got := tellsOrigins(c.configs); got != c.want {
+			t.Errorf("%s: got %v", name, got)
 		}
 	}
 }

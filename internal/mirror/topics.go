@@ -24,8 +24,9 @@ type survey struct {
 	// topics are all of the source. effective has the configs of those that were asked for.
 	topics    map[string]*kmsg.MetadataResponseTopic
 	effective map[string]map[string]string
-	// notOwn has the result of that function for the same topics. defaultsHere are this cluster's.
+	// notOwn and tellsOrigins have the results of these functions for the same topics. defaultsHere are this cluster's.
 	notOwn       map[string][]string
+	tellsOrigins map[string]bool
 	defaultsHere map[string]string
 	changes      []controller.MirrorTopic
 	// starts has the log starts of the new topics.
@@ -79,7 +80,7 @@ func (s *Service) survey(ctx context.Context, v view, src *source, allConfigs bo
 const configsPerRequest = 500
 
 func (sv *survey) describe(ctx context.Context, src *source, names []string) error {
-	sv.effective, sv.notOwn = map[string]map[string]string{}, map[string][]string{}
+	sv.effective, sv.notOwn, sv.tellsOrigins = map[string]map[string]string{}, map[string][]string{}, map[string]bool{}
 	keys := append([]string{config.DelayPaused, config.MirrorName, config.FormerTopics, config.TopicDurability, config.PausedAll, config.RunAs, config.SourceDefaults}, followed...)
 	for some := range slices.Chunk(names, configsPerRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
@@ -103,7 +104,7 @@ func (sv *survey) describe(ctx context.Context, src *source, names []string) err
 }
 
 func (sv *survey) takeConfigs(topic string, configs []kmsg.DescribeConfigsResponseResourceConfig) {
-	sv.effective[topic], sv.notOwn[topic] = map[string]string{}, notOwn(configs)
+	sv.effective[topic], sv.notOwn[topic], sv.tellsOrigins[topic] = map[string]string{}, notOwn(configs), tellsOrigins(configs)
 	for _, c := range configs {
 		if c.Value != nil {
 			sv.effective[topic][c.Name] = *c.Value
@@ -163,6 +164,7 @@ func (s *Service) compareTopic(v view, sv *survey, name string) error {
 		overrides = nil
 	}
 	change := controller.MirrorTopic{Name: name, Partitions: int32(len(there.Partitions)), Notes: n.as(name)}
+	change.KnowsOrigins = sv.tellsOrigins[name] && (here == nil || !v.img.KnowsOrigins(name))
 	if here == nil {
 		defaults := maps.Clone(sv.defaultsHere)
 		maps.DeleteFunc(defaults, func(key, _ string) bool { return sv.effective[name][key] != valueOf(nil, key) }) // the source must have told it
@@ -179,7 +181,7 @@ func (s *Service) compareTopic(v view, sv *survey, name string) error {
 	if len(there.Partitions) <= here.NumPartitions() {
 		change.Partitions = 0
 	}
-	if change.Partitions > 0 || !maps.Equal(before, n.Configs) || n.Former != formerBefore || change.RunAs != nil || change.SourceDefaults != nil {
+	if change.Partitions > 0 || !maps.Equal(before, n.Configs) || n.Former != formerBefore || change.RunAs != nil || change.SourceDefaults != nil || change.KnowsOrigins {
 		sv.changes = append(sv.changes, change)
 	}
 	return nil

@@ -91,6 +91,7 @@ func TestToolsKeepTheRetentionOfTheSourcesBrokers(t *testing.T) {
 	from.want("topic create ledger", succeeds)
 	from.want("topic create audit", succeeds)
 	from.want("topic create clicks -c retention.ms=30d", succeeds)
+	from.want("topic create views -c retention.ms=30d", succeeds)
 	to.want("mirror create m --from "+from.node.Addr(), succeeds)
 	to.await("mirror status m", "Nothing needs you")
 	terraform := newTool(t, to.node.Addr())
@@ -105,14 +106,16 @@ func TestToolsKeepTheRetentionOfTheSourcesBrokers(t *testing.T) {
 	terraform.replace("audit", nil)
 	to.want("topic config audit", "604800000")
 
-	to.want("apply --prune --execute -f "+to.file("topics.yaml", "topics: [{name: ledger}, {name: audit}, {name: clicks}]"), succeeds)
+	standby.want("mirror create m --from "+to.node.Addr(), succeeds)
+	standby.await("mirror status m", "Nothing needs you")
+	newTool(t, standby.node.Addr()).replace("views", nil) // the standby has learnt that the retention is the owner's
+
+	to.want("apply --prune --execute -f "+to.file("topics.yaml", "topics: [{name: ledger}, {name: audit}, {name: clicks}, {name: views}]"), succeeds)
 	to.want("topic config clicks", "604800000")
 	terraform.replace("ledger", map[string]string{"ottla.source.defaults": "retention.ms"}) // as a tool that returns what it has read
 	terraform.wantOwn("ledger", "")
 	to.want("topic config ledger --overrides", "retention.ms -1")
 
-	standby.want("mirror create m --from "+to.node.Addr(), succeeds)
-	standby.await("mirror status m", "Nothing needs you")
 	newTool(t, standby.node.Addr()).replace("ledger", nil)
 	standby.want("topic config ledger --overrides", "retention.ms -1")
 

@@ -241,8 +241,8 @@ func (t *topicRestore) create(ctx context.Context, r *restoredTopic) error {
 	if t.aside == "" { // what was set aside has other records than its topic
 		configs[config.FormerTopics] = new(t.formerTopics().String())
 	}
-	if names := t.point.Image.SourceDefaults(t.topic); names != nil && t.aside == "" {
-		configs[config.SourceDefaults] = new(strings.Join(names, ","))
+	if img := t.point.Image; img.KnowsOrigins(t.topic) && t.aside == "" {
+		configs[config.SourceDefaults] = new(strings.Join(img.SourceDefaults(t.topic), ","))
 	}
 	accepted, err := t.validate(ctx, r, configs)
 	if err != nil {
@@ -275,6 +275,8 @@ func (t *topicRestore) validate(ctx context.Context, r *restoredTopic, configs m
 		case configs[config.RunAs] != nil && errors.Is(err, kerr.InvalidConfig) && strings.Contains(err.Error(), "Unknown topic config name: "+config.RunAs):
 			delete(configs, config.RunAs)
 			r.Warnings = append(r.Warnings, "The controller runs a release before 0.5.0, so the topic will deliver with the broker's rights.")
+		case configs[config.SourceDefaults] != nil && errors.Is(err, kerr.InvalidConfig) && strings.Contains(err.Error(), config.SourceDefaults):
+			delete(configs, config.SourceDefaults) // a release before 0.7.0 stores no origins
 		default:
 			return accepted, err
 		}

@@ -1,0 +1,39 @@
+package config
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"ottla/internal/former"
+)
+
+// Deleting are the topic configs by which records are deleted. A mirrored topic has them all, so that no default of
+// its cluster deletes what the source keeps.
+var Deleting = []string{"cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms", "retention.bytes", "retention.ms"}
+
+// KeepsMore tells whether one value of a config in Deleting may keep a record that another value deletes.
+func KeepsMore(name, value, other string) bool {
+	if name == "cleanup.policy" {
+		return slices.ContainsFunc([]string{"compact", "delete"}, func(policy string) bool {
+			return strings.Contains(other, policy) && !strings.Contains(value, policy)
+		})
+	}
+	limit, badLimit := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
+	otherLimit, badOther := strconv.ParseInt(strings.TrimSpace(other), 10, 64)
+	return badLimit != nil || badOther != nil || otherLimit >= 0 && (limit < 0 || otherLimit < limit)
+}
+
+// SetsAllDeleting takes the configs that are set on a topic.
+func SetsAllDeleting(set map[string]string) bool {
+	return !slices.ContainsFunc(Deleting, func(name string) bool {
+		_, has := set[name]
+		return !has
+	})
+}
+
+// MayBeFromMirror tells whether a mirror may have set the configs of a topic. Release 0.4.0 stored no former topics.
+func MayBeFromMirror(set map[string]string) bool {
+	_, promoted := former.Parse(set[FormerTopics]).LastPromotion()
+	return promoted || SetsAllDeleting(set)
+}
