@@ -23,6 +23,9 @@ func (w *world) startDelays(name string) {
 	}
 	w.mustSucceed(out)
 	w.settings.set(ofTopic, name, config.DelayPaused, "")
+	for _, a := range w.delayed { // a standby may lack the checkpoint of a delivery that compaction has removed since
+		w.mayWarn(w.standby != nil && a.to == target.name && w.has(delivered, a.label) && w.isSuperseded(target, a.message), client.PendingDeleted, name)
+	}
 	for _, a := range w.pending(name) {
 		w.forget(a)
 		w.mayWarn(w.isSuperseded(target, a.message), client.PendingDeleted, name) // compaction may have hidden its delivery
