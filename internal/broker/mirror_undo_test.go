@@ -194,5 +194,9 @@ func TestReversalWaitsWhileADelayTargetGrowsInASourceWithoutFacts(t *testing.T) 
 		if step := advice.Next(b.status()); step.Code != advice.Reverse { // deliveries are no reason for an undo
 			t.Errorf("the step is %+v after the last record", step)
 		}
+		a.set("later", config.DelayPaused, "true")
+		elapse(10 * time.Second)
+		a.write("t", "old site", "again")
+		b.await("the advice of an undo", func() bool { return advice.Next(b.status()).Code == advice.Undo })
 	})
 }

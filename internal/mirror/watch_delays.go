@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,7 +32,7 @@ func withDeliveries(v view, late map[string]int64) (topics []string) {
 type delayWriters struct {
 	// hasProducer tells whether a topic has a producer now.
 	hasProducer map[string]bool
-	// unknown are the topics for which a release before 0.7.0 answers. All their growth may be a producer's.
+	// unknown are the topics to which a release before 0.7.0 may deliver. All their growth may be a producer's.
 	unknown []string
 }
 
@@ -39,8 +40,12 @@ type delayWriters struct {
 func (w *watcher) withoutDeliveries(ctx context.Context, v view, src *source, logs *sourceLogs, left map[string]int64) (delayWriters, error) {
 	topics := withDeliveries(v, w.last.late)
 	writes, complete, err := src.lastWrites(ctx, logs, topics)
-	if err != nil || !complete {
-		return delayWriters{unknown: topics}, err
+	if err != nil {
+		return delayWriters{}, err
+	}
+	if !complete {
+		unknown, err := src.stillDelivering(ctx, v, topics)
+		return delayWriters{unknown: unknown}, err
 	}
 	hasProducer := map[string]bool{}
 	for _, name := range topics {
@@ -55,6 +60,20 @@ func (w *watcher) withoutDeliveries(ctx context.Context, v view, src *source, lo
 	return delayWriters{hasProducer: hasProducer}, nil
 }
 
+// stillDelivering leaves out the delay topics that are paused in the source, and their targets. Only clients write to those.
+func (s *source) stillDelivering(ctx context.Context, v view, topics []string) ([]string, error) {
+	sv, running := &survey{problems: map[string]string{}}, map[string]int64{}
+	if err := sv.describe(ctx, s, topics); err != nil {
+		return nil, err
+	}
+	for _, name := range topics {
+		if !strings.EqualFold(sv.effective[name][config.DelayPaused], "true") {
+			running[name] = 1
+		}
+	}
+	return withDeliveries(v, running), nil
+}
+
 // doubt explains why some of the producers may be deliveries, or is empty.
 func (d delayWriters) doubt(producers []string) string {
 	i := slices.IndexFunc(producers, func(name string) bool { return slices.Contains(d.unknown, name) })
@@ -62,7 +81,7 @@ func (d delayWriters) doubt(producers []string) string {
 		return ""
 	}
 	return fmt.Sprintf("the source runs a release before 0.7.0, which does not tell whether clients or delayed deliveries write to %s. "+
-		"Set %s=true on its delay topics, and stop the producers that remain", producers[i], config.DelayPaused)
+		"Set %s=true on its delay topics, so that only clients write", producers[i], config.DelayPaused)
 }
 
 // lastWrite is a client's, by the clock of the source.

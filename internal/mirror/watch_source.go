@@ -129,9 +129,11 @@ func (w *watcher) findProducers(ctx context.Context, v view, src *source, logs *
 	sites.Source.Producers = w.producers(now, delayed.hasProducer)
 	sites.Source.Unknown = delayed.doubt(sites.Source.Producers)
 	for name, t := range w.left {
-		if !slices.Contains(delayed.unknown, name) { // deliveries must not lead to the advice of an undo
-			sites.Source.Written += t.gained
+		if slices.Contains(delayed.unknown, name) {
+			t.doubtful = t.gained
+			w.left[name] = t
 		}
+		sites.Source.Written += t.gained - t.doubtful
 	}
 	sites.Outdated = w.left.tooNew(now)
 	return nil
