@@ -91,7 +91,8 @@ func (g *Group) topic(name string) *Topic {
 
 // sameProgram compares what both a member and a reader tell of themselves. A fetch names no group.
 func sameProgram(a, b facts.Client) bool {
-	return a.ID == b.ID && (a.Address == b.Address || a.Address == "" || b.Address == "")
+	mayEqual := func(x, y string) bool { return x == y || x == "" || y == "" }
+	return a.ID == b.ID && mayEqual(a.Address, b.Address) && mayEqual(a.User, b.User)
 }
 
 // reader returns how and where the owner of a partition fetches.

@@ -235,6 +235,32 @@ func TestTroubledGroups(t *testing.T) {
 			a.Topics[0].Readers[0].Throttled = 0.9
 			reads(a, 50)
 		}},
+		{"a quota, and another user with the same client id", "falling_behind", "A quota pauses one", func(a *application) {
+			a.Members[0].Client.User = "User:billing"
+			a.fetches(facts.Position{}, facts.Position{Partition: 1})
+			other := a.Topics[0].Readers[0]
+			other.User, a.Topics[0].Readers[0].Throttled = "User:reports", 0.9
+			a.Topics[0].Readers = []facts.TopicClient{other, a.Topics[0].Readers[0]}
+			reads(a, 50)
+		}},
+		{"a member that may no longer read", "denied stuck", "lacks the right Read on the topic orders", func(a *application) {
+			a.run(20*time.Minute, func() { a.write(1) })
+			right := facts.Right{Operation: "Read", ResourceType: "Topic", Resource: "orders"}
+			a.Denials = []facts.Event{{Time: a.Now, Client: facts.Client{ID: "stranger"}, Right: right}, {Time: a.Now, Client: a.Members[0].Client, Right: right}}
+		}},
+		{"an assignment that is too large to store", "rebalancing", "max.message.bytes of __consumer_offsets", func(a *application) {
+			a.Stable = false
+			a.event(facts.Event{Kind: facts.Refused, Request: "SyncGroup", Error: "UNKNOWN_SERVER_ERROR", Remedy: "report a bug"})
+		}},
+		{"an assignment that was stored later", "", "", func(a *application) {
+			a.event(facts.Event{Kind: facts.Refused, Request: "SyncGroup", Error: "UNKNOWN_SERVER_ERROR", Remedy: "report a bug"})
+		}},
+		{"all commits are refused", "refused no_commits", "OFFSET_METADATA_TOO_LARGE", func(a *application) {
+			a.forgetOffsets()
+			a.run(20*time.Minute, func() { a.write(1) })
+			a.event(facts.Event{Kind: facts.Refused, Request: "OffsetCommit", Error: "OFFSET_METADATA_TOO_LARGE", Remedy: "commit less metadata"})
+			a.Events[len(a.Events)-1].Count = 3
+		}},
 		{"a deleted topic", "topic_deleted", "operator deleted", func(a *application) {
 			a.Topics[0].Events = []facts.Event{{Time: a.Now, Kind: facts.TopicDeleted, Client: facts.Client{ID: "operator"}}}
 		}},

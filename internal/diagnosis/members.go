@@ -13,9 +13,22 @@ func (g *Group) refusals(r *Result) {
 	for _, e := range slices.Backward(eventsAfter(g.Events, g.Now.Add(-recent), facts.Refused)) {
 		joinedSince := slices.ContainsFunc(eventsAfter(g.Events, e.Time, facts.MemberJoined), func(j facts.Event) bool { return sameProgram(j.Client, e.Client) })
 		isCommit := e.Request == "OffsetCommit" || e.Request == "TxnOffsetCommit"
-		if isCommit && e.Count >= 3 && e.Time.After(g.LastCommit) || !isCommit && !joinedSince {
+		switch {
+		case e.Request == "SyncGroup" && e.Error == "UNKNOWN_SERVER_ERROR":
+			g.notStored(r)
+		case isCommit && e.Count >= 3 && e.Time.After(g.LastCommit) || !isCommit && !joinedSince:
 			r.refusedEvent(g.Now, e)
 		}
+	}
+}
+
+// notStored is for a classic group whose assignment the coordinator has failed to write.
+func (g *Group) notStored(r *Result) {
+	if !g.Stable {
+		r.add(Diagnosis{
+			Code: Rebalancing, Message: "The members get no partitions, because the coordinator cannot store their subscriptions and assignments.",
+			Remedy: "They are probably larger than max.message.bytes of __consumer_offsets. Raise that config above the size in the node's log.",
+		})
 	}
 }
 

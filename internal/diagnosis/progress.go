@@ -114,7 +114,10 @@ func (g *Group) standing(r *Result, standing []Partition) {
 			p, g.stood(p, g.progress(p).Waited), who(p.Owner.Client), count(p.End-p.Next(), "record"), likewise(len(standing)-1)),
 		Remedy: "The consumer probably hangs, fails on the next record, or has stopped committing. Read its log.",
 	}
+	r.denials(g.Now, filter(g.Denials, func(e facts.Event) bool { return sameProgram(e.Client, p.Owner.Client) }), "Topic", p.Topic)
 	switch {
+	case r.Has(Denied):
+		d.Remedy, d.Command = "The consumer probably waits for the right that it lacks.", nil
 	case r.Has(SlowPoll, Rebalancing):
 		d.Remedy = "The rebalances probably keep the consumer from committing."
 	case p.Lag() == 1:
@@ -235,7 +238,8 @@ func (g *Group) noCommits(r *Result) {
 			Message: fmt.Sprintf("The group has started at the end and does not get the %s before it, probably because auto.offset.reset is latest.", count(skipped, "record")),
 			Remedy:  "To read them, set auto.offset.reset=earliest, or stop the members and reset the offsets.",
 		})
-	case !r.Has(Stuck, SlowPoll, Rebalancing, Refused, OffsetsExpired):
+	case !overdue && r.Has(Refused, OffsetsExpired): // these causes have no alert, so they must not hide the symptom for long
+	case !r.Has(Stuck, SlowPoll, Rebalancing):
 		r.addOrNote(overdue, Diagnosis{
 			Code:    NoCommits,
 			Message: fmt.Sprintf("The group has not committed an offset, so its lag is unknown and may be up to %s.", count(records, "record")),
