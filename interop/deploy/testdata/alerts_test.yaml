@@ -173,6 +173,17 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 14m}
       - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="OttlaConsumerGroupNeverCommits"}', value: 1}]}
+  # A new coordinator needs time to see that a group is stuck. The alert goes on until the group moves.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_group_diagnosis{job="ottla", instance="a", group="billing", code="stuck"}', values: _x3 1+0x7 stale}
+      - {series: 'kafka_consumergroup_group_max_lag_seconds{job="ottla", instance="a", group="billing"}', values: 0+60x10 stale}
+      - {series: 'kafka_consumergroup_group_max_lag_seconds{job="ottla", instance="b", group="billing"}', values: _x12 720+60x12 0+0x10}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 11m, exp_samples: &stuck [{labels: '{alertname="OttlaConsumerGroupStuck"}', value: 1}]}
+      - {expr: *firing, eval_time: 17m, exp_samples: *stuck}
+      - {expr: *firing, eval_time: 24m, exp_samples: *stuck}
+      - {expr: *firing, eval_time: 28m}
   # A new code or a new coordinator does not restart the wait. A group that only falls behind has no alert.
   - interval: 1m
     input_series:

@@ -108,7 +108,12 @@ groups:
           summary: "Group {{ $labels.group }} is more than a day behind."
           description: Add consumers, or raise retention.ms before it misses records. Delete the group if it is unused.
       - alert: OttlaConsumerGroupStuck
-        expr: max by (job, group) (ottla_group_diagnosis{job=~"ottla.*",code="stuck"}) > 0
+        # A new coordinator needs up to 15 minutes to see it again. Meanwhile the first unread record keeps growing older.
+        expr: >-
+          max by (job, group) (ottla_group_diagnosis{job=~"ottla.*",code="stuck"}) > 0
+          or max by (job, group) (max_over_time(ottla_group_diagnosis{job=~"ottla.*",code="stuck"}[1h]))
+          and max by (job, group) (max_over_time(kafka_consumergroup_group_max_lag_seconds{job=~"ottla.*"}[2m]))
+          - max by (job, group) (max_over_time(kafka_consumergroup_group_max_lag_seconds{job=~"ottla.*"}[2m] offset 5m)) >= 240
         for: 5m
         labels: {severity: warning}
         annotations:
