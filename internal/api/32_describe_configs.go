@@ -148,7 +148,11 @@ func (h *Handler) topicEntries(img *metadata.Image, name string, only []string) 
 	if slices.Contains(only, config.PausedAll) {
 		entries = append(entries, h.Config().DescribePausedAll()...)
 	}
-	if names := img.SourceDefaults(name); names != nil || slices.Contains(only, config.SourceDefaults) && img.KnowsOrigins(name) {
+	names, told := img.SourceDefaults(name), false
+	if slices.Contains(only, config.SourceDefaults) { // a mirror asks
+		names, told = img.SourceDefaultsOfCopy(name)
+	}
+	if names != nil || told {
 		entries = append(entries, config.DescribeSourceDefaults(names))
 	}
 	return withUserSource(entries, runas.Find(img, metadata.ResourceTopic, name)), nil
@@ -167,7 +171,11 @@ func withUserSource(entries []config.Entry, s runas.Setting) []config.Entry {
 // seesNotes is true for a request that names configs, and for the command ottla, whose earlier
 // releases look for the notes among the topic's own configs.
 func (r *Request) seesNotes(resource *kmsg.DescribeConfigsRequestResource) bool {
-	return len(resource.ConfigNames) > 0 || r.Session != nil && r.Session.ClientSoftwareName == "ottla"
+	return len(resource.ConfigNames) > 0 || r.isFromCommand()
+}
+
+func (r *Request) isFromCommand() bool {
+	return r.Session != nil && r.Session.ClientSoftwareName == "ottla"
 }
 
 // hideNotes shows them as defaults, for the same reason as withUserSource.

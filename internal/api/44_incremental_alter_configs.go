@@ -29,7 +29,7 @@ func (h *Handler) incrementalAlterConfigs(ctx context.Context, r *Request, req *
 	defer cancel()
 	for i := range req.Resources {
 		resource := &req.Resources[i]
-		err := cmp.Or(brokers.check(checking, resource), h.checkDeletedConfigs(resource))
+		err := cmp.Or(brokers.check(checking, resource), h.checkDeletedConfigs(r, resource))
 		if int8(resource.ResourceType) == metadata.ResourceBrokerLogger {
 			err = h.alterLogger(resource, req.ValidateOnly)
 		} else if err == nil {

@@ -1,7 +1,7 @@
 package api
 
-// This file protects the retention of topics that a release before 0.7.0 has mirrored. Such a release did not store
-// which configs it had copied from the source's brokers, so these configs cannot be hidden from tools.
+// This file protects a retention that a mirror may have copied from the source's brokers, where hideNotes cannot: a release
+// before 0.7.0 did not store which configs it had copied, and its command sees the hidden configs too.
 
 import (
 	"slices"
@@ -14,62 +14,64 @@ import (
 	"ottla/internal/protocol"
 )
 
-// configsOfUnknownOrigin returns the configs of a topic if a mirror may have set them without storing their origins.
-func configsOfUnknownOrigin(img *metadata.Image, kind kmsg.ConfigResourceType, topic string) map[string]string {
-	set := img.Configs(metadata.ResourceTopic, topic)
-	if kind != kmsg.ConfigResourceTypeTopic || img.KnowsOrigins(topic) || !config.MayBeFromMirror(set) {
-		return nil
-	}
-	return set
+// removal is what a request removes of a topic's config.Deleting.
+type removal struct {
+	img   *metadata.Image
+	topic string
+	names []string
+	// byCommand is set if the command ottla names them. It warns before it deletes records.
+	byCommand bool
 }
 
-// checkDeletedConfigs takes a request that deletes only one of config.Deleting at its word.
-func (h *Handler) checkDeletedConfigs(r *kmsg.IncrementalAlterConfigsRequestResource) error {
-	img := h.Controller.Image()
-	set := configsOfUnknownOrigin(img, r.ResourceType, r.ResourceName)
-	removed := deletingAmong(set, func(name string) bool {
-		return slices.ContainsFunc(r.Configs, func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
+func (h *Handler) checkDeletedConfigs(r *Request, resource *kmsg.IncrementalAlterConfigsRequestResource) error {
+	removed := removal{img: h.Controller.Image(), topic: resource.ResourceName, byCommand: r.isFromCommand()}
+	return h.checkRemoval(resource.ResourceType, removed, func(name string) bool {
+		return slices.ContainsFunc(resource.Configs, func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
 			return c.Name == name && c.Op == opDelete
 		})
 	})
-	if len(removed) < 2 {
-		return nil
-	}
-	return h.checkKeepsRecords(img, r.ResourceName, removed)
 }
 
-// checkOmittedConfigs lets a tool drop one config from its file, unless the topic still has all configs of the mirror.
-func (h *Handler) checkOmittedConfigs(r *kmsg.AlterConfigsRequestResource) error {
-	img := h.Controller.Image()
-	set := configsOfUnknownOrigin(img, r.ResourceType, r.ResourceName)
-	removed := deletingAmong(set, func(name string) bool {
-		return !slices.ContainsFunc(r.Configs, func(c kmsg.AlterConfigsRequestResourceConfig) bool { return c.Name == name })
+func (h *Handler) checkOmittedConfigs(resource *kmsg.AlterConfigsRequestResource) error {
+	removed := removal{img: h.Controller.Image(), topic: resource.ResourceName}
+	return h.checkRemoval(resource.ResourceType, removed, func(name string) bool {
+		named := slices.ContainsFunc(resource.Configs, func(c kmsg.AlterConfigsRequestResourceConfig) bool { return c.Name == name })
+		return !named && !slices.Contains(removed.img.SourceDefaults(removed.topic), name) // the controller keeps those
 	})
-	if len(removed) < 2 && !config.SetsAllDeleting(set) {
-		return nil
-	}
-	return h.checkKeepsRecords(img, r.ResourceName, removed)
 }
 
-// deletingAmong returns those of config.Deleting that are set and match.
-func deletingAmong(set map[string]string, matches func(name string) bool) (names []string) {
+// mayBeAccident tells whether a config may be a mirror's, and the sender may not know of it.
+// Nobody removes only one config by accident if tools cannot see that config, or have been run on the topic before.
+func (r removal) mayBeAccident(name string) bool {
+	several := len(r.names) > 1
+	switch origin, _ := r.img.Config(metadata.ResourceConfigOrigins, r.topic, name); {
+	case origin != "":
+		return several && origin == metadata.OriginSourceDefault
+	case r.img.HasUnmarkedDefaults(r.topic):
+		return several || !r.byCommand
+	}
+	return several && !r.img.KnowsOrigins(r.topic) && config.MayBeFromMirror(r.img.Configs(metadata.ResourceTopic, r.topic))
+}
+
+// checkRemoval refuses to replace configs by defaults that delete more. A broker checks
+// this, because a controller's file may have other defaults.
+func (h *Handler) checkRemoval(kind kmsg.ConfigResourceType, r removal, removes func(name string) bool) error {
+	if kind != kmsg.ConfigResourceTypeTopic {
+		return nil
+	}
+	set := r.img.Configs(metadata.ResourceTopic, r.topic)
 	for _, name := range config.Deleting {
-		if _, has := set[name]; has && matches(name) {
-			names = append(names, name)
+		if _, has := set[name]; has && removes(name) {
+			r.names = append(r.names, name)
 		}
 	}
-	return names
-}
-
-// checkKeepsRecords refuses to replace configs by defaults that delete more. A broker checks
-// this, because a controller's file may have other defaults.
-func (h *Handler) checkKeepsRecords(img *metadata.Image, topic string, removed []string) error {
+	if !slices.ContainsFunc(r.names, r.mayBeAccident) {
+		return nil
+	}
 	var longer []string
-	for _, fallback := range h.Config().DescribeTopic(nil, h.dynamic(img), config.Deleting...) {
-		value, _ := img.Config(metadata.ResourceTopic, topic, fallback.Name)
-		_, hasOrigin := img.Config(metadata.ResourceConfigOrigins, topic, fallback.Name)
-		if slices.Contains(removed, fallback.Name) && !hasOrigin && config.KeepsMore(fallback.Name, value, deref(fallback.Value)) {
-			longer = append(longer, fallback.Name+"="+value)
+	for _, fallback := range h.Config().DescribeTopic(nil, h.dynamic(r.img), r.names...) {
+		if name := fallback.Name; r.mayBeAccident(name) && config.KeepsMore(name, set[name], deref(fallback.Value)) {
+			longer = append(longer, name+"="+set[name])
 		}
 	}
 	if longer == nil {
@@ -79,5 +81,5 @@ func (h *Handler) checkKeepsRecords(img *metadata.Image, topic string, removed [
 		"The request would remove %s from topic %s, and this cluster's defaults would then delete records. "+
 			"A mirror may have copied that from the brokers of its source. To keep the records, add it to the file that lists the topic's configs. "+
 			"To use the defaults, first delete one config at a time with 'ottla topic config %[2]s --delete NAME'.",
-		strings.Join(longer, " and "), topic)
+		strings.Join(longer, " and "), r.topic)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -78,6 +79,7 @@ func TestToolsCannotRemoveTheRetentionThatAnEarlierReleaseCopied(t *testing.T) {
 		former    string
 		has, file map[string]string
 		deletes   []string
+		byOttla   bool
 		refused   bool
 	}{
 		"empty file":             {former: promoted, has: mirrorConfigs, refused: true},
@@ -85,7 +87,9 @@ func TestToolsCannotRemoveTheRetentionThatAnEarlierReleaseCopied(t *testing.T) {
 		"file lacks one":         {former: promoted, has: mirrorConfigs, file: without("retention.ms"), refused: true},
 		"one was deleted before": {former: promoted, has: without("retention.bytes"), refused: true},
 		"several deletions":      {former: promoted, has: mirrorConfigs, deletes: []string{"retention.bytes", "retention.ms"}, refused: true},
-		"one deletion":           {former: promoted, has: mirrorConfigs, deletes: []string{"retention.ms", "segment.ms"}},
+		"one deletion":           {former: promoted, has: mirrorConfigs, deletes: []string{"retention.ms", "segment.ms"}, refused: true},
+		"one deletion by ottla":  {former: promoted, has: mirrorConfigs, deletes: []string{"retention.ms", "segment.ms"}, byOttla: true},
+		"pruning by ottla":       {former: promoted, has: mirrorConfigs, deletes: []string{"retention.bytes", "retention.ms"}, byOttla: true, refused: true},
 		"file lists it":          {former: promoted, has: mirrorConfigs, file: map[string]string{"retention.ms": "1000"}},
 		"default keeps as much":  {former: promoted, has: week},
 		"tool has run before":    {former: promoted, has: map[string]string{"retention.ms": "-1"}},
@@ -94,6 +98,9 @@ func TestToolsCannotRemoveTheRetentionThatAnEarlierReleaseCopied(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			x := newFixture(t, nil)
 			x.promoteWithoutOrigins("t", c.former, c.has)
+			if c.byOttla {
+				x.session.ClientSoftwareName = "ottla"
+			}
 			var refusal string
 			if c.deletes != nil {
 				refusal = x.deleteConfigs("t", c.deletes...)
@@ -105,6 +112,37 @@ func TestToolsCannotRemoveTheRetentionThatAnEarlierReleaseCopied(t *testing.T) {
 				t.Errorf("retention.ms is %q after %q", retention, refusal)
 			}
 		})
+	}
+}
+
+func TestRetentionOfAnEarlierMirrorStaysProtectedUntilAClientSetsIt(t *testing.T) {
+	x := newFixture(t, nil)
+	x.promoteWithoutOrigins("t", "", mirrorConfigs)
+	for _, name := range config.Deleting { // as a tool that sends one request for each config
+		if refusal := x.deleteConfigs("t", name); (refusal != "") != (name == "retention.ms") {
+			t.Fatalf("deleting %s: %q", name, refusal)
+		}
+	}
+	if told := x.describe(4, kmsg.ConfigResourceTypeTopic, "t", config.SourceDefaults).Configs; len(told) != 1 || deref(told[0].Value) != "retention.ms" {
+		t.Errorf("a further mirror learns %+v", told)
+	}
+	if x.replaceConfigs("t", nil) == "" {
+		t.Fatal("a tool has removed the retention")
+	}
+	if refusal := x.replaceConfigs("t", map[string]string{"retention.ms": "-1"}) + x.replaceConfigs("t", nil); refusal != "" {
+		t.Error(refusal)
+	}
+}
+
+// The command of an earlier release sees the config as the topic's own.
+func TestPruningCannotRemoveASourceDefault(t *testing.T) {
+	x := newFixture(t, nil)
+	x.topic("t", 1, "retention.ms", "-1", "retention.bytes", "-1", config.SourceDefaults, "retention.ms")
+	if x.deleteConfigs("t", "retention.bytes", "retention.ms") == "" {
+		t.Fatal("the retention is removed")
+	}
+	if refusal := x.deleteConfigs("t", "retention.ms"); refusal != "" {
+		t.Error(refusal)
 	}
 }
 

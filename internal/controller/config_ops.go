@@ -50,8 +50,7 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 	if records = append(records, user...); at.Type != metadata.ResourceTopic || created {
 		return records, nil
 	}
-	records = slices.Concat(records, takeOverSourceDefaults(v, at.Name, ops), markOwnersConfigs(v, at.Name, v.img.Configs(at.Type, at.Name), next))
-	return finishTopic(v, at, records, next)
+	return finishTopic(v, at, append(records, changedOrigins(v, at.Name, ops, next)...), next)
 }
 
 // applyOps is steps 1 and 2. It changes next.

@@ -19,12 +19,29 @@ func originsKnownRecord(topic string) metadata.Message {
 	return originRecord(topic, metadata.OriginsKnown, new("true"))
 }
 
+// keepUnmarkedDefaults stores that the origins are unknown when a client removes the sign of that.
+func keepUnmarkedDefaults(v *view, topic string, next map[string]string) []metadata.Message {
+	if _, stored := v.img.Config(metadata.ResourceConfigOrigins, topic, metadata.OriginsKnown); stored || v.forMirror || config.SetsAllDeleting(next) {
+		return nil
+	}
+	return []metadata.Message{originRecord(topic, metadata.OriginsKnown, new("false"))}
+}
+
 // markOwnersConfigs stores that a client has set the configs by which a topic begins to look like a mirror's.
 func markOwnersConfigs(v *view, topic string, before, next map[string]string) []metadata.Message {
 	if v.forMirror || config.MayBeFromMirror(before) || !config.MayBeFromMirror(next) {
 		return nil
 	}
 	return []metadata.Message{originsKnownRecord(topic)}
+}
+
+// changedOrigins returns what a client's change of a topic's configs to next does to their origins.
+func changedOrigins(v *view, topic string, ops []configOp, next map[string]string) []metadata.Message {
+	records := takeOverSourceDefaults(v, topic, ops)
+	if v.img.HasUnmarkedDefaults(topic) {
+		return append(records, keepUnmarkedDefaults(v, topic, next)...)
+	}
+	return append(records, markOwnersConfigs(v, topic, v.img.Configs(metadata.ResourceTopic, topic), next)...)
 }
 
 // firstOrigins returns the origins of a new topic. A restore passes config.SourceDefaults if it knows them.
@@ -50,11 +67,12 @@ func markSourceDefaults(topic string, names []string) (records []metadata.Messag
 // takeOverSourceDefaults makes the configs that a client names its own, also if their values stay the same.
 // Otherwise a tool whose file lists such a config would find a difference in every run.
 func takeOverSourceDefaults(v *view, topic string, ops []configOp) (records []metadata.Message) {
-	origins := v.img.Configs(metadata.ResourceConfigOrigins, topic)
+	origins, unmarked := v.img.Configs(metadata.ResourceConfigOrigins, topic), v.img.HasUnmarkedDefaults(topic)
 	for _, op := range ops {
-		switch {
-		case v.forMirror || origins[op.name] == "":
-		case op.op == kmsg.IncrementalAlterConfigOpDelete:
+		switch deletes := op.op == kmsg.IncrementalAlterConfigOpDelete; {
+		case v.forMirror || !slices.Contains(config.Deleting, op.name):
+		case origins[op.name] == "" && (deletes || !unmarked):
+		case deletes:
 			records = append(records, originRecord(topic, op.name, nil))
 		case origins[op.name] != metadata.OriginOwner:
 			records = append(records, originRecord(topic, op.name, new(metadata.OriginOwner)))

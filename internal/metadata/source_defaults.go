@@ -1,6 +1,10 @@
 package metadata
 
-import "slices"
+import (
+	"slices"
+
+	"ottla/internal/config"
+)
 
 // The values of the configs of a ResourceConfigOrigins. Each has the name of a topic config.
 const (
@@ -10,14 +14,23 @@ const (
 	OriginOwner = "owner"
 )
 
-// OriginsKnown is the one config of a ResourceConfigOrigins that has no topic config's name. It says that
-// the configs without an origin are the owner's. A topic that a release before 0.7.0 has promoted lacks it.
+// OriginsKnown is the one config of a ResourceConfigOrigins that has no topic config's name. It is "true" if the configs
+// without an origin are the owner's. It is "false" if HasUnmarkedDefaults was true when a client changed the topic.
 const OriginsKnown = "known"
 
-// KnowsOrigins tells whether a topic has OriginsKnown.
+// KnowsOrigins is false for a topic that a release before 0.7.0 has promoted, and for most ordinary topics.
 func (img *Image) KnowsOrigins(topic string) bool {
-	_, known := img.Config(ResourceConfigOrigins, topic, OriginsKnown)
-	return known
+	known, _ := img.Config(ResourceConfigOrigins, topic, OriginsKnown)
+	return known == "true"
+}
+
+// HasUnmarkedDefaults tells whether a topic still has the configs that the mirror of a release before 0.7.0 would have set.
+// Each of them that has no origin may be a default of the source's brokers.
+func (img *Image) HasUnmarkedDefaults(topic string) bool {
+	if known, stored := img.Config(ResourceConfigOrigins, topic, OriginsKnown); stored {
+		return known == "false"
+	}
+	return config.SetsAllDeleting(img.Configs(ResourceTopic, topic))
 }
 
 // SourceDefaults returns the sorted names of the configs of a topic that have OriginSourceDefault.
@@ -30,4 +43,20 @@ func (img *Image) SourceDefaults(topic string) (names []string) {
 	}
 	slices.Sort(names)
 	return names
+}
+
+// SourceDefaultsOfCopy returns the configs that a mirror or a restore must mark in a copy of a topic. If
+// OriginsKnown is missing, told is false: the copy then has the same signs of an earlier mirror as the topic.
+func (img *Image) SourceDefaultsOfCopy(topic string) (names []string, told bool) {
+	known, told := img.Config(ResourceConfigOrigins, topic, OriginsKnown)
+	if known != "false" {
+		return img.SourceDefaults(topic), told
+	}
+	for _, name := range config.Deleting {
+		origin, _ := img.Config(ResourceConfigOrigins, topic, name)
+		if _, set := img.Config(ResourceTopic, topic, name); set && origin != OriginOwner {
+			names = append(names, name)
+		}
+	}
+	return names, true
 }

@@ -241,8 +241,8 @@ func (t *topicRestore) create(ctx context.Context, r *restoredTopic) error {
 	if t.aside == "" { // what was set aside has other records than its topic
 		configs[config.FormerTopics] = new(t.formerTopics().String())
 	}
-	if img := t.point.Image; img.KnowsOrigins(t.topic) && t.aside == "" {
-		configs[config.SourceDefaults] = new(strings.Join(img.SourceDefaults(t.topic), ","))
+	if names, told := t.point.Image.SourceDefaultsOfCopy(t.topic); told && t.aside == "" {
+		configs[config.SourceDefaults] = new(strings.Join(names, ","))
 	}
 	accepted, err := t.validate(ctx, r, configs)
 	if err != nil {
