@@ -111,7 +111,9 @@ func (in *incident) checkRoles() *site {
 		isGone := func(name string) bool {
 			return (in.deleted[name] || in.noStandby[name] != "") && !slices.Contains(names, name)
 		}
-		if !slices.Contains(taken, name) && !isGone(name) && !isGone(in.settings.target(name)) && !in.mayBeFull(name) {
+		source := in.topics[name].source
+		lacksSubject := source != "" && source != name && in.settings.config(name, validation) == "true" // a restored copy
+		if !slices.Contains(taken, name) && !isGone(name) && !isGone(in.settings.target(name)) && !in.mayBeFull(name) && !lacksSubject {
 			fail(refused, name, "nothing is left to do, and the writable site takes no record")
 		}
 	}
