@@ -114,7 +114,7 @@ func TestOnlyController(t *testing.T) {
 	r := newRelease(t, "single")
 	r.install("-f " + file(t, read("testdata/single.yaml")) + " --set external.bootstrap.enabled=true,external.firstNodePort=31001")
 	r.await("echo kept | ottla produce orders -b " + machine + ":31000")
-	contains(t, r.sh("curl -sS http://ottla-http.kafka.svc.cluster.local:9644/subjects"), "[]")
+	r.await("curl -sS http://ottla-http.kafka.svc.cluster.local:9644/subjects | grep -F '[]'") // kube-proxy learns of a ready pod a moment later
 	r.sh("upgrade --wait --set brokers.count=2")
 	r.wantValues([]string{"kept"})
 	r.sh("kubectl delete pvc -n kafka data-ottla-0 --wait=false; kubectl delete pod -n kafka ottla-0")
