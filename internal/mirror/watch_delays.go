@@ -17,11 +17,10 @@ import (
 	"ottla/internal/protocol"
 )
 
-// withDeliveries returns the delay topics that have offsets beyond their promotion in the source, and their
-// targets. The source delivers delayed records without any client, so their growth does not show a producer.
-func withDeliveries(v view, late map[string]int64) (topics []string) {
+// withTargets returns the delay topics that match, and their targets.
+func withTargets(v view, matches func(delayTopic string) bool) (topics []string) {
 	for _, name := range v.names {
-		if target, delays := v.img.Config(metadata.ResourceTopic, name, config.DelayTarget); delays && late[name] > 0 {
+		if target, delays := v.img.Config(metadata.ResourceTopic, name, config.DelayTarget); delays && matches(name) {
 			topics = append(topics, name, target)
 		}
 	}
@@ -36,9 +35,10 @@ type delayWriters struct {
 	unknown []string
 }
 
-// withoutDeliveries removes the topics from left in which only deliveries have added offsets.
+// withoutDeliveries removes the topics from left in which only deliveries have added offsets. The source delivers
+// delayed records without any client, so the growth of a delay topic or its target does not show a producer.
 func (w *watcher) withoutDeliveries(ctx context.Context, v view, src *source, logs *sourceLogs, left map[string]int64) (delayWriters, error) {
-	topics := withDeliveries(v, w.last.late)
+	topics := withTargets(v, func(name string) bool { return w.last.late[name] > 0 })
 	writes, complete, err := src.lastWrites(ctx, logs, topics)
 	if err != nil {
 		return delayWriters{}, err
@@ -62,16 +62,13 @@ func (w *watcher) withoutDeliveries(ctx context.Context, v view, src *source, lo
 
 // stillDelivering leaves out the delay topics that are paused in the source, and their targets. Only clients write to those.
 func (s *source) stillDelivering(ctx context.Context, v view, topics []string) ([]string, error) {
-	sv, running := &survey{problems: map[string]string{}}, map[string]int64{}
+	sv := &survey{problems: map[string]string{}}
 	if err := sv.describe(ctx, s, topics); err != nil {
 		return nil, err
 	}
-	for _, name := range topics {
-		if !strings.EqualFold(sv.effective[name][config.DelayPaused], "true") {
-			running[name] = 1
-		}
-	}
-	return withDeliveries(v, running), nil
+	return withTargets(v, func(name string) bool {
+		return slices.Contains(topics, name) && !strings.EqualFold(sv.effective[name][config.DelayPaused], "true")
+	}), nil
 }
 
 // doubt explains why some of the producers may be deliveries, or is empty.

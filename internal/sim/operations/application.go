@@ -105,7 +105,7 @@ func (w *world) runRound() {
 	w.checkHandled(backlog)
 	w.expected = slices.DeleteFunc(slices.Clone(w.expected), w.hasLapsed)
 	w.snapshots = append(w.snapshots, snapshot{time.Now(), w.model.clone()})
-	time.Sleep(time.Millisecond) // a point of the snapshot's millisecond must not have the next action
+	time.Sleep(time.Millisecond) // or a restore to the snapshot's time could include the next action
 }
 
 // awaitPoint waits until a restore point has the present state, and no delayed record is about to change it.
