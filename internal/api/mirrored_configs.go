@@ -40,17 +40,14 @@ func (h *Handler) checkOmittedConfigs(resource *kmsg.AlterConfigsRequestResource
 	})
 }
 
-// mayBeAccident tells whether a config may be a mirror's, and the sender may not know of it.
-// Nobody removes only one config by accident if tools cannot see that config, or have been run on the topic before.
+// mayBeAccident tells whether a mirror may have set a config, and the sender may be a tool that removes all that its
+// file lacks. Only the command ottla sees a marked config, and it removes several at once when it prunes.
 func (r removal) mayBeAccident(name string) bool {
 	several := len(r.names) > 1
-	switch origin, _ := r.img.Config(metadata.ResourceConfigOrigins, r.topic, name); {
-	case origin != "":
+	if origin, has := r.img.Config(metadata.ResourceConfigOrigins, r.topic, name); has {
 		return several && origin == metadata.OriginSourceDefault
-	case r.img.HasUnmarkedDefaults(r.topic):
-		return several || !r.byCommand
 	}
-	return several && !r.img.KnowsOrigins(r.topic) && config.MayBeFromMirror(r.img.Configs(metadata.ResourceTopic, r.topic))
+	return r.img.HasUnmarkedDefaults(r.topic) && (several || !r.byCommand)
 }
 
 // checkRemoval refuses to replace configs by defaults that delete more. A broker checks

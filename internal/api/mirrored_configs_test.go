@@ -92,7 +92,7 @@ func TestToolsCannotRemoveTheRetentionThatAnEarlierReleaseCopied(t *testing.T) {
 		"pruning by ottla":       {former: promoted, has: mirrorConfigs, deletes: []string{"retention.bytes", "retention.ms"}, byOttla: true, refused: true},
 		"file lists it":          {former: promoted, has: mirrorConfigs, file: map[string]string{"retention.ms": "1000"}},
 		"default keeps as much":  {former: promoted, has: week},
-		"tool has run before":    {former: promoted, has: map[string]string{"retention.ms": "-1"}},
+		"only one is left":       {former: promoted, has: map[string]string{"retention.ms": "-1"}, refused: true},
 		"restored topic":         {former: "t:id:0", has: without("retention.bytes")},
 	} {
 		t.Run(name, func(t *testing.T) {

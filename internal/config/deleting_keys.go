@@ -24,16 +24,12 @@ func KeepsMore(name, value, other string) bool {
 	return badLimit != nil || badOther != nil || otherLimit >= 0 && (limit < 0 || otherLimit < limit)
 }
 
-// SetsAllDeleting takes the configs that are set on a topic.
-func SetsAllDeleting(set map[string]string) bool {
-	return !slices.ContainsFunc(Deleting, func(name string) bool {
+// MayBeFromMirror tells whether a mirror may have set the configs of a topic: the topic was promoted, or
+// it sets all of Deleting. The second sign is for release 0.4.0, which did not store that it had promoted a topic.
+func MayBeFromMirror(set map[string]string) bool {
+	_, promoted := former.Parse(set[FormerTopics]).LastPromotion()
+	return promoted || !slices.ContainsFunc(Deleting, func(name string) bool {
 		_, has := set[name]
 		return !has
 	})
-}
-
-// MayBeFromMirror tells whether a mirror may have set the configs of a topic. Release 0.4.0 stored no former topics.
-func MayBeFromMirror(set map[string]string) bool {
-	_, promoted := former.Parse(set[FormerTopics]).LastPromotion()
-	return promoted || SetsAllDeleting(set)
 }

@@ -19,9 +19,9 @@ func originsKnownRecord(topic string) metadata.Message {
 	return originRecord(topic, metadata.OriginsKnown, new("true"))
 }
 
-// keepUnmarkedDefaults stores that the origins are unknown when a client removes the sign of that.
+// keepUnmarkedDefaults keeps a topic protected when a client deletes a config by which config.MayBeFromMirror recognized it.
 func keepUnmarkedDefaults(v *view, topic string, next map[string]string) []metadata.Message {
-	if _, stored := v.img.Config(metadata.ResourceConfigOrigins, topic, metadata.OriginsKnown); stored || v.forMirror || config.SetsAllDeleting(next) {
+	if _, stored := v.img.Config(metadata.ResourceConfigOrigins, topic, metadata.OriginsKnown); stored || v.forMirror || config.MayBeFromMirror(next) {
 		return nil
 	}
 	return []metadata.Message{originRecord(topic, metadata.OriginsKnown, new("false"))}

@@ -14,8 +14,8 @@ const (
 	OriginOwner = "owner"
 )
 
-// OriginsKnown is the one config of a ResourceConfigOrigins that has no topic config's name. It is "true" if the configs
-// without an origin are the owner's. It is "false" if HasUnmarkedDefaults was true when a client changed the topic.
+// OriginsKnown is stored beside the origins of a topic, and says how to read a config that has none. With "true" the
+// owner has set that config. With "false" an earlier release's mirror may have. Without it, config.MayBeFromMirror decides.
 const OriginsKnown = "known"
 
 // KnowsOrigins is false for a topic that a release before 0.7.0 has promoted, and for most ordinary topics.
@@ -24,13 +24,13 @@ func (img *Image) KnowsOrigins(topic string) bool {
 	return known == "true"
 }
 
-// HasUnmarkedDefaults tells whether a topic still has the configs that the mirror of a release before 0.7.0 would have set.
-// Each of them that has no origin may be a default of the source's brokers.
+// HasUnmarkedDefaults tells whether the mirror of a release before 0.7.0 may have set the configs of a topic.
+// Each config without an origin may then be a default of the source's brokers.
 func (img *Image) HasUnmarkedDefaults(topic string) bool {
 	if known, stored := img.Config(ResourceConfigOrigins, topic, OriginsKnown); stored {
 		return known == "false"
 	}
-	return config.SetsAllDeleting(img.Configs(ResourceTopic, topic))
+	return config.MayBeFromMirror(img.Configs(ResourceTopic, topic))
 }
 
 // SourceDefaults returns the sorted names of the configs of a topic that have OriginSourceDefault.
