@@ -35,6 +35,7 @@ import (
 	"ottla/internal/objstore"
 	"ottla/internal/quota"
 	"ottla/internal/record"
+	"ottla/internal/repairs"
 	"ottla/internal/replica"
 	"ottla/internal/replication"
 	"ottla/internal/rewind"
@@ -88,6 +89,7 @@ type Node struct {
 	retiring   atomic.Bool
 	stopChecks stopChecks
 	reported   reported
+	repairs    *repairs.Log
 	budgets    *budgets.Monitor
 	activity   *activity.Store
 	wasFull    sync.Map // of dirs; see staysFull

@@ -14,6 +14,7 @@ import (
 	"ottla/internal/kerberos"
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
+	"ottla/internal/repairs"
 	"ottla/internal/vfs"
 )
 
@@ -64,6 +65,9 @@ type Env struct {
 	// Applied, if set, is told of each change of the metadata that the node applies,
 	// also during its start. The simulator checks its invariants with it.
 	Applied func(*metadata.Image, *metadata.Delta)
+
+	// repairs is set by Start, so that a start that begins again keeps the repairs of the first.
+	repairs *repairs.Log
 }
 
 // OS returns the Env of a real process that logs to log.

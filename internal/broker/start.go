@@ -24,6 +24,7 @@ import (
 	"ottla/internal/quota"
 	"ottla/internal/raft"
 	"ottla/internal/record"
+	"ottla/internal/repairs"
 	"ottla/internal/server"
 	"ottla/internal/storage"
 	"ottla/internal/wallclock"
@@ -47,6 +48,7 @@ import (
 // If the controllers show that the metadata folder is stale, the start begins again
 // after its repair (stale.go).
 func Start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
+	env.repairs = repairs.New(env.Log, env.Now)
 	n, err := start(ctx, cfg, env)
 	if errors.Is(err, errStartAgain) {
 		env.Seed = env.random("second start").Uint64()
@@ -69,6 +71,7 @@ func newNode(cfg *config.Broker, env Env) *Node {
 	if n.env.LogLevel == nil {
 		n.env.LogLevel = new(slog.LevelVar)
 	}
+	n.repairs = cmp.Or(env.repairs, repairs.New(env.Log, env.Now))
 	n.config.Store(cfg)
 	n.member.init()
 	n.standing.unheard, n.probe.wanted = make(chan struct{}, 1), make(chan struct{}, 1)
@@ -196,6 +199,7 @@ func (n *Node) openStorage(ctx context.Context) (err error) {
 		ReserveBytes: n.static.Ottla.DiskReserve, ScrubInterval: n.static.Ottla.ScrubInterval,
 		Default: defaults, Logs: n.static.Logs, HighWatermarkInterval: n.static.Replication.CheckpointInterval,
 		Producers: n.static.Producers, OnDirFailure: func(f storage.DirFailure) { n.failures <- f }, Metrics: &n.metrics,
+		OnRepair: n.repairs.Note,
 	})
 	if err != nil {
 		return err

@@ -55,6 +55,7 @@ func (n *Node) findings() []health.Finding {
 		n.sessionWarnings(),
 		n.clockWarnings(),
 		n.storage.Warnings(id, n.static.LogDirs),
+		n.repairs.Warnings(id),
 		n.replicas.Warnings(id),
 		n.server.Warnings(id),
 		n.security.Findings(),

@@ -93,6 +93,9 @@ var (
 	RecordsDamaged = Define(OfNode, "records_damaged",
 		"Records are damaged or missing on a broker, and consumers stop at them.",
 		"Start the other replicas. If no replica stores the records, [give them up](replication.md#records-that-no-replica-has).")
+	FilesRepaired = Define(OfNode, "files_repaired",
+		"The node has found damaged files in the last day. The finding names them, and says what the node has done.",
+		"Check the disk and the kernel's log, and replace the disk if it is failing. A restart of the node ends the finding.")
 	AcceptingLoss = Define(OfNode, "accepting_loss",
 		"The broker runs with `ottla.repair.accept.loss`, so it gives up damaged records that no replica has. The finding counts them, and the broker's log has their offsets.",
 		"When the broker has read all its records and `records_damaged` has ended, restart it without that setting.")

@@ -18,6 +18,7 @@ import (
 	"ottla/internal/mirror"
 	"ottla/internal/quota"
 	"ottla/internal/raft"
+	"ottla/internal/repairs"
 	"ottla/internal/replica"
 	"ottla/internal/security"
 	"ottla/internal/share"
@@ -67,6 +68,8 @@ type Node struct {
 	Bucket func() *health.Bucket
 	// Findings are those that the node reports to health. It may be nil.
 	Findings func() []health.Finding
+	// Repairs may be nil.
+	Repairs *repairs.Log
 	// Budgets is budgets.Monitor.Read. It may be nil.
 	Budgets func() []budgets.Status
 	// Balance is controller.Balancer.Status. It may be nil.
@@ -186,6 +189,9 @@ func (c *Collector) collect(out output) {
 	}
 	if n.Findings != nil {
 		s.findings(n.Findings())
+	}
+	if n.Repairs != nil {
+		s.repairs()
 	}
 	if n.Budgets != nil {
 		s.budgets(n.Budgets())

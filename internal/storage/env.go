@@ -21,8 +21,10 @@ type env struct {
 	now    func() time.Time
 	expiry func() (nowMs int64, configsKnown bool)
 	log    *slog.Logger
-	codecs *record.Codecs
-	files  *logfile.FileCache
+	// repaired is Options.OnRepair, and never nil.
+	repaired func(file, what string)
+	codecs   *record.Codecs
+	files    *logfile.FileCache
 	// durable is ottla.durability=fsync: a segment is durable before the next one
 	// begins, and every append requests a flush.
 	durable bool
@@ -73,6 +75,9 @@ func newEnv(e *env, openFilesMax, openFilesLimit int, seed uint64) *env {
 	e.limit.set(0)
 	if e.expiry == nil {
 		e.expiry = func() (int64, bool) { return e.nowMs(), true }
+	}
+	if e.repaired == nil {
+		e.repaired = func(file, what string) { e.log.Warn("found a damaged file", "file", file, "repair", what) }
 	}
 	if e.metrics == nil {
 		e.metrics = new(metrics.Metrics)

@@ -67,7 +67,7 @@ func OpenManager(ctx context.Context, o Options) (*Manager, error) {
 		fsys = vfs.RetryOnNoSpace{FS: o.FS, FreeSpace: m.freeSpaceFor}
 	}
 	m.env = newEnv(&env{
-		fs: fsys, now: o.Now, expiry: o.Expiry, log: o.Log, codecs: o.Codecs,
+		fs: fsys, now: o.Now, expiry: o.Expiry, log: o.Log, codecs: o.Codecs, repaired: o.OnRepair,
 		durable:   o.Durability == config.Fsync,
 		scanBytes: o.scanBytes,
 		metrics:   o.Metrics,

@@ -89,6 +89,10 @@ type Options struct {
 	// reads, fails with ErrStorage. Close waits for OnDirFailure to return.
 	OnDirFailure func(DirFailure)
 
+	// OnRepair is told of each damaged file, and of what was done about it. It must not wait or call
+	// the Manager. If it is nil, that is only logged.
+	OnRepair func(file, what string)
+
 	// manual starts no goroutine and does everything sequentially, for tests that crash at a certain
 	// I/O.
 	manual bool
