@@ -13,7 +13,7 @@ import (
 
 // release is the number of this release. The Makefile reads it for packages and image,
 // and a test compares it with the chart and the changelog.
-const release = "0.7.0"
+const release = "0.8.0"
 
 // The linker sets these in a release: -ldflags "-X ottla/internal/cli.version=…";
 // the Makefile has the values.

@@ -149,7 +149,7 @@ func TestAllDisksAreReplacedUnderLoad(t *testing.T) {
 }
 
 func TestUpgradeAndRollback(t *testing.T) {
-	fromReleases(t, upgradeAndRollBack, "0.2.0", "0.4.0", "0.5.0", "0.6.0")
+	fromReleases(t, upgradeAndRollBack, "0.2.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0")
 }
 
 func upgradeAndRollBack(t *testing.T, released string) {
@@ -166,7 +166,7 @@ func upgradeAndRollBack(t *testing.T, released string) {
 }
 
 // releases has the commit of each release that can form a cluster.
-var releases = map[string]string{"0.2.0": "98f4c42", "0.3.0": "79c4b2a", "0.4.0": "ffafd0a7", "0.5.0": "3ef33afb", "0.6.0": "49d59e03"}
+var releases = map[string]string{"0.2.0": "98f4c42", "0.3.0": "79c4b2a", "0.4.0": "ffafd0a7", "0.5.0": "3ef33afb", "0.6.0": "49d59e03", "0.7.0": "b382132e"}
 
 // fromReleases runs a test with the program of each release. The builds end before the clusters start.
 func fromReleases(t *testing.T, test func(t *testing.T, released string), numbers ...string) {

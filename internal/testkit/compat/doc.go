@@ -16,7 +16,8 @@
 //	go test ./internal/testkit/compat -run TestBucket -bucket NAME
 //
 // The first releases have no tags. Tests and folders name them by their commits:
-// 45e6103 is 0.1.0, 98f4c42 is 0.2.0, 79c4b2a is 0.3.0, ffafd0a is 0.4.0, 3ef33af is 0.5.0, and 49d59e0 is 0.6.0.
+// 45e6103 is 0.1.0, 98f4c42 is 0.2.0, 79c4b2a is 0.3.0, ffafd0a is 0.4.0, 3ef33af is 0.5.0, 49d59e0 is 0.6.0,
+// and b382132 is 0.7.0.
 //
 // Start reading at checkList in list_test.go.
 package compat

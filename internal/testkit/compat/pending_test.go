@@ -79,7 +79,7 @@ func storeMirror(s *shell, source string) {
 	s.must("b | produce orders -b " + source)
 	s.must("mirror create old --topic orders --group billing --from " + source)
 	s.await("consume orders -e", "a b")
-	s.await("group lag billing", "orders")
+	s.await("group lag billing", "orders 0 1 2") // a mirror first commits only as far as it has copied
 }
 
 func checkMirror(s *shell, source string) {
