@@ -20,6 +20,7 @@ func (n *Node) checkData(ctx context.Context) error {
 		}
 	}
 	n.adopts = c.Adopts
+	n.metadataDamage.Store(c.Damage)
 	if c.Takeover && !n.static.ControllerRole {
 		return n.transport.CheckControllers(ctx, c.MetadataDir.Meta.ClusterID)
 	}

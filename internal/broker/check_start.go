@@ -27,6 +27,9 @@ func CheckStart(ctx context.Context, cfg *config.Broker, env Env) error {
 	errs := []error{unusable, err, n.checkAccess()}
 	if data != nil {
 		n.warnOfNewDirs(data.Dirs)
+		if data.Damage != nil {
+			n.env.Log.Warn("the metadata is damaged, so a start would fetch it again from the other voters", "damage", data.Damage)
+		}
 	}
 	img := metadata.Empty()
 	if data != nil && data.Metadata != nil {

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -123,7 +124,7 @@ func (n *Node) ready() []httpserver.Check {
 	}
 	node := n.monitored.Load()
 	if node == nil {
-		checks[0].Err = errors.New("starting")
+		checks[0].Err = cmp.Or(n.metadataInDoubt(), errors.New("starting"))
 		return checks
 	}
 	if b := node.Image().Broker(node.ID); n.static.BrokerRole && (b == nil || b.Fenced) && !n.retiring.Load() {

@@ -37,6 +37,8 @@ type member struct {
 	// handlerReady is closed when the quorum runs and the handlers have what they need.
 	// current is closed when the node has caught up and enforces ACLs.
 	handlerReady, current chan struct{}
+	// metadataDamage is datadir.Check.Damage, until the folder is set aside.
+	metadataDamage atomic.Pointer[raft.CorruptError]
 	// joining is why a node that should vote does not; nil if it votes or need not.
 	joining atomic.Pointer[error]
 	// expelled ends with the reason why the node may not run in this cluster.
@@ -68,7 +70,7 @@ func (n *Node) openController(context.Context) error {
 		o.Listener = names[0]
 	}
 	n.transport = raft.NewTransport(o)
-	n.transport.LoadProgress(n.env.FS, n.static.MetadataLogDir)
+	n.loadProgress()
 	n.link = n.newLink()
 	n.controller = controller.New(controller.Options{
 		NodeID: n.static.NodeID, Config: n.static, Rand: n.env.random("controller"), Elapsed: n.clock.Elapsed, Log: n.env.Log,
@@ -99,7 +101,7 @@ func (n *Node) openQuorum(context.Context) error {
 		SegmentBytes: m.SegmentBytes, SegmentAge: m.SegmentAge,
 		SnapshotSource: n.controller.Records, SnapshotBytes: m.SnapshotBytes, SnapshotInterval: m.SnapshotInterval,
 		RetentionBytes: m.RetentionBytes, RetentionAge: m.Retention,
-		LeaderChanged: n.leaderChanged, BrokerOnly: !n.static.ControllerRole, YieldsWhenSlow: n.demotes,
+		LeaderChanged: n.leaderChanged, BrokerOnly: !n.static.ControllerRole, YieldsWhenSlow: n.demotes, Repaired: n.repairs.Note,
 	})
 	if err != nil {
 		return err

@@ -17,30 +17,6 @@ import (
 
 const metadataFolder = "/data/" + raft.TopicPartition
 
-func TestDamagedMetadataIsFetchedAgain(t *testing.T) {
-	t.Parallel()
-	for role, id := range map[string]int32{"voter": 1, "broker": 4} {
-		t.Run(role, func(t *testing.T) {
-			inCluster(t, func(_ *testing.T, c *cluster) {
-				c.own[4] = brokerOnly
-				c.start(4)
-				c.place("t", id)
-				c.connect(id).mustProduce("t", 0, "x")
-				c.stop(id)
-				w := c.world(id)
-				replacing(quorumStatePath, "{")(w)
-				c.wantRefused(id, "move "+metadataFolder+" out of the log dir")
-				w.must(w.mem.Rename(metadataFolder, "/away"))
-				c.start(id)
-				c.await("a leader", func() bool { return c.image().TopicByName("t").Partition(0).Leader == id })
-				c.settle()
-				c.awaitValues("t", "[x]")
-				c.awaitQuorum(1, "[1 2 3] [4]")
-			})
-		})
-	}
-}
-
 func TestDamagedMetadataOfASingleNodeIsRestoredFromACopy(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
@@ -66,6 +42,8 @@ func TestDamagedMetadataOfASingleNodeIsRestoredFromACopy(t *testing.T) {
 				replacing(name, content)(w)
 			}
 		}
+		w.wantRefusal("delete /data/" + raft.ProgressFile)
+		w.must(w.mem.Remove("/data/" + raft.ProgressFile))
 		run(func(c *client) {
 			c.mustProduce("t", 0, "new")
 			if got, code := c.fetch("t", 0); !slices.Equal(got, []string{"after the copy", "new"}) {

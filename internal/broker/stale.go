@@ -21,6 +21,7 @@ func (n *Node) repairStale(cause error) error {
 	switch {
 	case errors.Is(cause, raft.ErrOutdated):
 		n.env.Log.Warn("this node runs on an older copy of its data. Its log dirs get new ids, so that it neither votes nor leads before it has caught up", "reason", cause)
+		n.repairs.Note(filepath.Join(n.static.MetadataLogDir, raft.TopicPartition), cause.Error()+"; the node joins as a new voter")
 		repair = n.renewDirectoryIDs
 	case !errors.Is(cause, raft.ErrSuperseded):
 		return cause
@@ -88,11 +89,7 @@ func (n *Node) compareLastRun(img *metadata.Image, _ *metadata.Delta) {
 // setMetadataAside makes a broker fetch the metadata again. Rejected: installing the new
 // quorum's snapshot. A topic that it lacks would pass for deleted, with its records.
 func (n *Node) setMetadataAside() error {
-	dir := n.static.MetadataLogDir
-	kept := datadir.StrayMetadataFolder(dir, n.env.random("stray metadata"))
+	kept := datadir.StrayMetadataFolder(n.static.MetadataLogDir, n.env.random("stray metadata"))
 	n.env.Log.Warn("'ottla quorum recover' has replaced the quorum; this broker fetches the metadata again", "old_metadata", kept)
-	if err := n.env.FS.Rename(filepath.Join(dir, raft.TopicPartition), kept); err != nil {
-		return err
-	}
-	return n.env.FS.SyncDir(dir)
+	return n.moveMetadata(kept)
 }

@@ -37,7 +37,8 @@ import (
 //  1. The listeners are bound, so a port conflict is detected before any write. The
 //     HTTP listener starts serving. The log dirs are checked (package datadir).
 //  2. A new cluster node contacts the controllers (bootstrap.go), and so does a controller
-//     that replaces one of Kafka. The log dirs are locked, opened and recovered from any crash.
+//     that replaces one of Kafka, and a node whose metadata is damaged (damaged_metadata.go).
+//     The log dirs are locked, opened and recovered from any crash.
 //  3. The quorum replays the metadata. A single voter elects itself.
 //  4. The broker registers. Once the registration is committed and applied, it knows
 //     all topics and opens their partitions.
@@ -106,7 +107,8 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 		return nil
 	}
 	for _, step := range []func(context.Context) error{
-		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, watchFiles, n.checkData, n.adopt, n.moveBootstrap, n.bootstrap,
+		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, watchFiles, n.checkData,
+		n.replaceDamagedMetadata, n.adopt, n.moveBootstrap, n.bootstrap,
 		n.openStorage, n.loadExpiry, n.openQuorum, n.verifyFirst, n.openServices, n.openBalancer, n.startQuorum,
 		n.register, n.lossReported, n.registerController, n.catchUp, n.planJoin, secure, n.unfence,
 	} {

@@ -53,6 +53,8 @@ type Check struct {
 	Problems, Tolerated []Problem
 	// Metadata is nil if it was not read.
 	Metadata *raft.Inspection
+	// Damage is set if the start must fetch the metadata log again from the other voters.
+	Damage *raft.CorruptError
 	// Adopts tells that the start waits until all voters run Ottla.
 	Adopts bool
 	// Takeover tells that Kafka was the last to serve the dirs.
@@ -140,6 +142,9 @@ func (c *Check) Run(ctx context.Context) error {
 	folder := raft.Survey(c.FS, d.Path, self, c.Codecs)
 	served := folder.OttlaOnce || slices.ContainsFunc(c.Dirs, func(d Dir) bool { return d.OttlaFiles })
 	c.Takeover = folder.KafkaLast || folder.Started && !served
+	if c.mayFetchAgain(folder.Err, served) {
+		return nil
+	}
 	c.quorum(&folder)
 	if len(c.Problems) > 0 || c.Config != nil && served && !c.Takeover {
 		return nil
@@ -155,6 +160,11 @@ func (c *Check) Run(ctx context.Context) error {
 	c.tieredTopics(in.Image)
 	c.topicConfigs(in.Image)
 	return c.partitions(ctx, in.Image)
+}
+
+// mayFetchAgain sets Damage if err is damage to a folder of Ottla, and the node has other controllers to ask.
+func (c *Check) mayFetchAgain(err error, served bool) bool {
+	return c.Config != nil && !c.Config.Standalone() && served && !c.Takeover && errors.As(err, &c.Damage)
 }
 
 func (c *Check) refuse(remedy, format string, args ...any) {
@@ -199,7 +209,9 @@ func sameVoters(configured []config.Voter, ids []int32) bool {
 
 func (c *Check) unreadableMetadata(err error) {
 	folder := filepath.Join(c.MetadataDir.Path, raft.TopicPartition)
-	remedy := "if it is damaged and the other voters have a leader, move " + folder + " out of the log dir, so that the node fetches it again. If this is the only voter, take that folder from a backup, or use 'ottla restore'"
+	remedy := "if it is damaged and the other voters have a leader, move " + folder + " out of the log dir, so that the node fetches it again. " +
+		"If this is the only voter, run 'ottla quorum recover' to go on with the metadata before the damage. " +
+		"Or take that folder from a backup and delete " + filepath.Join(c.MetadataDir.Path, raft.ProgressFile) + ", or use 'ottla restore'"
 	c.refuse(remedy, "the metadata log cannot be opened: %w", err)
 }
 

@@ -26,6 +26,7 @@ func (c *Check) brokerOnly(ctx context.Context, self raft.ReplicaKey) (bool, err
 	served := folder.OttlaOnce || slices.ContainsFunc(c.Dirs, func(d Dir) bool { return d.OttlaFiles })
 	c.Takeover = folder.KafkaLast || folder.Started && !served
 	switch {
+	case c.mayFetchAgain(folder.Err, served):
 	case folder.Err != nil:
 		c.fetchMetadataAgain(folder.Err)
 	case votes && (c.Takeover || folder.Static):

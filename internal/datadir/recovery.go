@@ -34,6 +34,8 @@ type Recovery struct {
 	Elsewhere int      `json:"partitions_elsewhere"`
 	Behind    []string `json:"partitions_behind"`
 	Absent    []string `json:"partitions_absent"`
+	// Damage says why only a part of the survivor's metadata is used. It is empty if all of it is.
+	Damage string `json:"damage,omitempty"`
 	// Obstacles prevent the recovery. Each names its remedy.
 	Obstacles []string `json:"obstacles"`
 	// Copy is the folder with the old metadata log. It is empty unless the recovery was made.
@@ -52,6 +54,12 @@ type Env struct {
 // with a folder of any other form.
 func StrayMetadataFolder(dir string, random *rand.Rand) string {
 	return filepath.Join(dir, logfile.RetiredDirName(raft.Topic, 0, NewUUID(random), logfile.StrayDirSuffix))
+}
+
+// DamagedMetadataFolder names the folder of the last damaged metadata log. The name is always the
+// same, so that a failing disk keeps only one.
+func DamagedMetadataFolder(dir string) string {
+	return filepath.Join(dir, logfile.RetiredDirName(raft.Topic, 0, [16]byte{}, logfile.StrayDirSuffix))
 }
 
 // Recover plans to make a stopped node the only voter of a new quorum, with the
@@ -73,6 +81,9 @@ func Recover(ctx context.Context, cfg *config.Broker, env Env, execute bool) (_ 
 	r := &Recovery{
 		ClusterID: clusterID, NodeID: cfg.NodeID, Offset: survivor.Image.Offset, Epoch: survivor.Image.Epoch,
 		LastChange: time.UnixMilli(survivor.Timestamp).UTC(), LostVoters: []int32{}, Obstacles: recoveryObstacles(ctx, cfg, env, survivor),
+	}
+	if survivor.Damage != nil {
+		r.Damage = survivor.Damage.Error()
 	}
 	for _, v := range survivor.Voters {
 		if v.VoterID != cfg.NodeID {

@@ -16,6 +16,7 @@ import (
 	"ottla/internal/interbroker"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/record"
 	"ottla/internal/vfs"
 	"ottla/internal/xsync"
 )
@@ -89,6 +90,9 @@ func (t *Transport) Bootstrap(ctx context.Context, clusterID string, dir metadat
 				continue
 			}
 			content, err := t.download(ctx, t.o.Bootstrap[i], w.ClusterID, *w.Snapshot, noEpoch)
+			if err == nil { // a damaged file of that controller must not end this node
+				_, _, err = parseSnapshot(*w.Snapshot, content, record.NewCodecs())
+			}
 			if err == nil {
 				t.identify(w.ClusterID, dir, false)
 				return BootstrapResult{ClusterID: w.ClusterID, Seed: &Seed{*w.Snapshot, content}}, nil

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"ottla/internal/metadata"
+	"ottla/internal/storage/logfile"
 	"ottla/internal/testkit/race"
 	"ottla/internal/vfs"
 )
@@ -67,7 +68,7 @@ func (r *singleRun) checkStatic() {
 	}
 	content, err := vfs.ReadFile(s.fs, s.vote.file)
 	want := fmt.Sprintf(`{"clusterId":"","leaderId":0,"leaderEpoch":%d,"votedId":0,"appliedOffset":0,"currentVoters":[{"voterId":0}],"data_version":0}`, s.vote.epoch)
-	if err != nil || static && string(content) != want {
+	if err != nil || static && string(content) != string(logfile.WithJSONChecksum([]byte(want))) {
 		r.t.Fatalf("quorum-state is %s, %v", content, err)
 	}
 }

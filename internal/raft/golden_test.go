@@ -91,8 +91,8 @@ func TestQuorumStateBytes(t *testing.T) {
 		vote  *ReplicaKey
 		want  string
 	}{
-		{4, nil, `{"leaderId":-1,"leaderEpoch":4,"votedId":-1,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAA","data_version":1}`},
-		{4, &key, `{"leaderId":-1,"leaderEpoch":4,"votedId":2,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAACQ","data_version":1}`},
+		{4, nil, `{"ottlaCrc32c":"cf0059cb","leaderId":-1,"leaderEpoch":4,"votedId":-1,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAA","data_version":1}`},
+		{4, &key, `{"ottlaCrc32c":"6d565039","leaderId":-1,"leaderEpoch":4,"votedId":2,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAACQ","data_version":1}`},
 	} {
 		if err := s.save(step.epoch, step.vote); err != nil {
 			t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ottla/internal/storage"
+	"ottla/internal/xsync"
 )
 
 // loop is the state of run about its workers.
@@ -35,9 +36,13 @@ func (l *loop) serve() error {
 	if err := l.core.campaignAlone(); err != nil {
 		return err
 	}
-	for {
+	for worked := false; ; {
 		if err := l.dispatch(); err != nil {
 			return err
+		}
+		if worked { // after dispatch, which publishes the view
+			xsync.Signal(l.progressed)
+			worked = false
 		}
 		l.pace(ticker)
 		l.core.watch.turn(false)
@@ -60,6 +65,7 @@ func (l *loop) serve() error {
 			if err := l.take(r); err != nil {
 				return err
 			}
+			worked = true
 		}
 	}
 }

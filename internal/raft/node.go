@@ -51,6 +51,8 @@ type Node struct {
 	view    atomic.Pointer[view]
 	hashes  hashes
 	running atomic.Bool // the loop takes calls
+	// progressed has one token after the result of a worker, which may have changed ownProgress.
+	progressed chan struct{}
 
 	mu      sync.Mutex
 	started bool
@@ -108,7 +110,7 @@ func open(o Options, openLog func(storage.LogOptions) (segmentLog, error)) (*Nod
 	if n.tick == 0 {
 		n.tick = defaultTick
 	}
-	n.hashes.due = make(chan hashJob, 1)
+	n.hashes.due, n.progressed = make(chan hashJob, 1), make(chan struct{}, 1)
 	n.publishView()
 	return n, nil
 }

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/storage"
+	"ottla/internal/storage/logfile"
 )
 
 // Kafka's defaults of metadata.log.segment.bytes and .ms.
@@ -40,7 +41,7 @@ var metadataTopicID = [16]byte{15: 1}
 //     snapshot's end. With a single voter there is no other leader, so this is
 //     corruption, unless a recovery wrote the snapshot.
 //  5. Cut a tail that a power loss tore. Damage that a power loss cannot cause
-//     is corruption.
+//     is corruption, and so is a log that ends before what ProgressFile has noted.
 //  6. Open the log, which syncs it (its tail may be in the page cache only), and
 //     remove leftovers.
 //
@@ -84,6 +85,7 @@ type loading struct {
 	leftovers []string
 	scan      *logScan
 	snapshot  *snapshot
+	had       ownProgress
 	reset     bool    // the log is emptied and begins after the snapshot
 	static    bool    // neither snapshot nor log contains the voters
 	implied   bool    // the file of the snapshot has no voters
@@ -91,6 +93,9 @@ type loading struct {
 }
 
 func (l *loading) read() error {
+	if !l.options.BrokerOnly { // before the log, which a running node extends
+		l.had = readOwnProgress(l.fs, filepath.Dir(l.folder), l.self)
+	}
 	var err error
 	if l.vote, err = openQuorumState(l.fs, l.folder); err != nil {
 		return err
@@ -230,7 +235,7 @@ func (l *loading) mayFallBack(chosen int, corrupt *CorruptError) error {
 		corrupt.Reason += fmt.Sprintf("; the snapshot %s is whole, but the log does not lead from there to %s", l.ids[chosen], newest)
 		return corrupt
 	}
-	l.logger.Error("a snapshot of the metadata log is corrupt; an older one and the log hold the same", "error", corrupt, "snapshot", l.ids[chosen].String())
+	l.repaired(corrupt.File, fmt.Sprintf("%s; the snapshot %s and the log hold the same, and are used instead", corrupt.Reason, l.ids[chosen]))
 	return nil
 }
 
@@ -307,8 +312,11 @@ func (l *loading) trim() {
 }
 
 // checkVote compares term and vote with the log: both are written before any
-// entry of their term.
+// entry of their term. First it compares all three with ProgressFile.
 func (l *loading) checkVote() error {
+	if err := l.checkOwnProgress(); err != nil {
+		return err
+	}
 	epoch, sole := l.snapshot.id.Epoch, l.ownSnapshot()
 	if !l.reset {
 		epoch = l.scan.index.lastTerm()
@@ -345,7 +353,10 @@ func (l *loading) open(open func(storage.LogOptions) (segmentLog, error)) error 
 	if l.static {
 		l.kraft.Store(0)
 	}
-	var err error
+	err := l.dropWrongTopicID()
+	if err != nil {
+		return err
+	}
 	if l.log, err = open(l.logOptions()); err != nil {
 		return err
 	}
@@ -353,6 +364,22 @@ func (l *loading) open(open func(storage.LogOptions) (segmentLog, error)) error 
 		return errors.Join(err, l.log.Close())
 	}
 	return nil
+}
+
+// dropWrongTopicID removes a partition.metadata with another topic id, which align then writes again.
+func (l *loading) dropWrongTopicID() error {
+	if id, err := logfile.ReadPartitionMetadata(l.fs, l.folder); err != nil || id == metadataTopicID {
+		return nil // storage.Log handles a file that it cannot read
+	}
+	file := filepath.Join(l.folder, logfile.PartitionMetadataFile)
+	l.repaired(file, "it has a wrong topic id, and is written again")
+	return l.fs.Remove(file)
+}
+
+func (l *loading) repaired(file, what string) {
+	if l.options.Repaired != nil {
+		l.options.Repaired(file, what)
+	}
 }
 
 func (l *loading) logOptions() storage.LogOptions {

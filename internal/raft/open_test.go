@@ -32,8 +32,15 @@ type written struct {
 // about 150 bytes each. With snapshots, each epoch ends with one.
 func writeFolder(t *testing.T, epochs, proposals int, snapshots bool) *written {
 	t.Helper()
+	return writeSegments(t, epochs, proposals, snapshots, 0)
+}
+
+// writeSegments is writeFolder with a size of the segments.
+func writeSegments(t *testing.T, epochs, proposals int, snapshots bool, segmentBytes int32) *written {
+	t.Helper()
 	w := &written{fs: vfs.NewMem()}
 	w.options = testOptions(w.fs)
+	w.options.SegmentBytes = segmentBytes
 	for epoch := range epochs {
 		o := w.options
 		s, snap, err := openStore(&o, testLog)

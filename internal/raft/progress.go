@@ -1,19 +1,13 @@
 package raft
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"maps"
-	"path/filepath"
 	"sync"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"ottla/internal/metadata"
-	"ottla/internal/vfs"
 	"ottla/internal/xsync"
 )
 
@@ -25,7 +19,7 @@ var ErrOutdated = errors.New("the metadata folder is older than what this node h
 // folder is replaced by an older copy. The folder cannot tell that, but other voters can:
 //
 //  1. Each voter notes the progress of the others, from their acknowledgements and
-//     handshakes, and keeps it in progressFile.
+//     handshakes, and keeps it in ProgressFile.
 //  2. Each side of a handshake says what it has noted of the other. So a voter
 //     compares that with its disk before it takes any message of that peer.
 //  3. A start asks all controllers that answer, before the node may vote.
@@ -70,14 +64,6 @@ func (n *Node) checkProgress(by int32, seen progress) error {
 	return nil
 }
 
-// progressFile is in the metadata log dir. It is JSON: a notedVoter for each node id.
-const progressFile = ".ottla_voters"
-
-type notedVoter struct {
-	Directory string `json:"directory"`
-	progress
-}
-
 // progressTable is the progress of the other voters.
 type progressTable struct {
 	changed chan struct{} // one token
@@ -116,41 +102,5 @@ func (t *progressTable) note(key ReplicaKey, p progress) {
 func (t *progressTable) noteMessage(from ReplicaKey, m *Message) {
 	if kind := m.GetType(); !m.GetReject() && (kind == raftpb.MsgAppResp || kind == raftpb.MsgVoteResp) {
 		t.note(from, progress{Epoch: int32(m.GetTerm()), Acked: m.GetIndex()})
-	}
-}
-
-// LoadProgress reads what earlier processes have seen of the other voters. Call it
-// before the controller listener serves.
-func (t *Transport) LoadProgress(fsys vfs.FS, dir string) {
-	var voters map[int32]notedVoter
-	file := filepath.Join(dir, progressFile)
-	content, err := vfs.ReadFile(fsys, file)
-	if err == nil {
-		err = json.Unmarshal(content, &voters)
-	}
-	if err == nil {
-		maps.Copy(t.seen.voters, voters)
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		t.o.Log.Warn("the progress of the other voters cannot be read; it is noted again", "file", file, "error", err)
-	}
-}
-
-// saveProgress writes progressFile after a change, at most once in holdTime, until ctx is done.
-func (t *Transport) saveProgress(ctx context.Context, s *store) {
-	for last := false; !last; xsync.Sleep(ctx, holdTime) {
-		select {
-		case <-t.seen.changed:
-		case <-ctx.Done():
-			if len(t.seen.changed) == 0 {
-				return
-			}
-		}
-		last = ctx.Err() != nil
-		t.seen.mu.Lock()
-		content, _ := json.Marshal(t.seen.voters) // its types cannot fail
-		t.seen.mu.Unlock()
-		if err := vfs.WriteFileAtomic(s.fs, filepath.Join(filepath.Dir(s.folder), progressFile), content, 0o644); err != nil {
-			t.o.Log.Warn("the progress of the other voters cannot be saved", "error", err)
-		}
 	}
 }

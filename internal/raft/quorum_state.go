@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,6 +10,7 @@ import (
 
 	"ottla/internal/metadata"
 	"ottla/internal/record"
+	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 )
 
@@ -52,8 +54,9 @@ func openQuorumState(fsys vfs.FS, folder string) (*quorumState, error) {
 	if err != nil {
 		return nil, err
 	}
+	_, damage := logfile.CheckJSON(content)
 	q, err := metadata.ParseQuorumState(content)
-	if err != nil {
+	if err = cmp.Or(err, damage); err != nil {
 		return nil, &CorruptError{File: s.file, Offset: -1, Reason: err.Error()}
 	}
 	if _, err = fsys.Stat(filepath.Join(folder, adoptedFile)); vfs.IgnoreNotExist(err) != nil {
@@ -117,7 +120,7 @@ func (s *quorumState) write(epoch, leader int32, next ReplicaKey, voted bool) er
 	if voted {
 		q.VotedID, q.VotedDirectoryID = next.NodeID, next.DirectoryID
 	}
-	if err := vfs.WriteFileAtomic(s.fs, s.file, q.Append(nil), 0o644); err != nil {
+	if err := vfs.WriteFileAtomic(s.fs, s.file, logfile.WithJSONChecksum(q.Append(nil)), 0o644); err != nil {
 		return noSpace(err)
 	}
 	s.epoch, s.leader, s.vote, s.voted, s.found = epoch, leader, next, voted, true

@@ -141,6 +141,8 @@ type Options struct {
 	// before anything of the new epoch is applied. It is called by the node's
 	// goroutine and must neither block nor call the Node.
 	LeaderChanged func(leader, epoch int32)
+	// Repaired is told of each damaged file that Open can do without. It may be nil.
+	Repaired func(file, what string)
 
 	// inspect prevents openStore's steps from writing anything.
 	inspect bool

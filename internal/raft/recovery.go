@@ -78,6 +78,8 @@ type Survivor struct {
 	// Epoch is the last epoch that the node knows. Timestamp is that of the last record, in ms.
 	Epoch     int32
 	Timestamp int64
+	// Damage is set if Image has only the part of the log before it.
+	Damage *CorruptError
 
 	o Options
 }
@@ -90,14 +92,20 @@ func ReadSurvivor(o Options) (*Survivor, error) {
 		o.BrokerOnly = true
 		l, img, err = readFolder(&o)
 	}
+	var damage *CorruptError
+	if errors.As(err, &damage) {
+		l, img, err = salvageFolder(&o)
+	}
 	if err != nil {
 		return nil, err
 	}
 	s := &Survivor{
 		Image: img, Voters: l.lastVoters().Voters, Epoch: max(l.vote.epoch, img.Epoch),
-		Timestamp: max(l.scan.timestamp, l.snapshot.timestamp), o: o,
+		Timestamp: max(l.scan.timestamp, l.snapshot.timestamp), Damage: damage, o: o,
 	}
 	switch {
+	case img.MetadataVersion() == 0 && damage != nil:
+		return nil, fmt.Errorf("%w, and no metadata before it is intact: recover from another node, or take %s from a backup and delete %s beside it", damage, l.folder, ProgressFile)
 	case img.MetadataVersion() == 0:
 		return nil, fmt.Errorf("%s has no metadata yet: recover from another node", l.folder)
 	case s.Epoch > math.MaxInt32-2*EpochGap:
@@ -116,7 +124,10 @@ func (s *Survivor) Recover(backup string, records iter.Seq[metadata.Message]) er
 	}
 	offset, now := generationOf(s.Image.Offset+1).next(s.o.NodeID).firstOffset(), s.o.Now().UnixMilli()
 	m := snapshotMeta{id: SnapshotID{offset, s.Epoch + EpochGap}, index: uint64(offset), timestamp: now, voters: newVoters(&s.o)}
-	return writeSnapshot(s.o.FS, folder, m, now, records)
+	if err := writeSnapshot(s.o.FS, folder, m, now, records); err != nil || s.Damage == nil {
+		return err
+	}
+	return s.keepOnly(folder, m.id) // Open would refuse the damaged files before it drops them
 }
 
 // WriteRestored gives a log dir the metadata log of a new quorum with one voter, whose state is

@@ -78,7 +78,8 @@ func (s *logScan) shift(by uint64) {
 //
 // The whole log is read at each start, so that a flipped bit is detected and
 // reported early. The size is limited by the retention of snapshots (100 MiB by
-// default), and the cost is that of the checksum.
+// default), and the cost is that of the checksum. With a *CorruptError the result has
+// the log before the damage.
 func scanLog(fsys vfs.FS, folder string, maxEpoch int32) (*logScan, error) {
 	s := &logScan{maxEpoch: maxEpoch}
 	var err error
@@ -90,13 +91,15 @@ func scanLog(fsys vfs.FS, folder string, maxEpoch int32) (*logScan, error) {
 		if i == 0 {
 			s.index = newIndex(anchor{offset: segment.base})
 		} else if segment.base != s.end() {
-			return nil, &CorruptError{File: segment.path, Offset: s.end(), Reason: fmt.Sprintf("the segment before it ends at offset %d", s.end())}
+			s.segments = s.segments[:i]
+			return s, &CorruptError{File: segment.path, Offset: s.end(), Reason: fmt.Sprintf("the segment before it ends at offset %d", s.end())}
 		}
 		if err := s.scanSegment(fsys, segment); err != nil {
 			return nil, err
 		}
 		if s.torn != nil && i < len(s.segments)-1 {
-			return nil, s.torn
+			s.segments = s.segments[:i+1]
+			return s, s.torn
 		}
 	}
 	return s, nil

@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -30,7 +31,7 @@ type Folder struct {
 // Survey does the checks of Open, and changes nothing.
 func Survey(fsys vfs.FS, dir string, self ReplicaKey, codecs *record.Codecs) (f Folder) {
 	if formatted, err := Formatted(fsys, dir); !formatted {
-		return Folder{Err: err}
+		return Folder{Err: cmp.Or(err, readOwnProgress(fsys, dir, self).checkEmpty(filepath.Join(dir, TopicPartition)))}
 	}
 	o := &Options{NodeID: self.NodeID, DirectoryID: self.DirectoryID, inspect: true}
 	s := &store{fs: fsys, folder: filepath.Join(dir, TopicPartition), logger: slog.New(slog.DiscardHandler), codecs: codecs}

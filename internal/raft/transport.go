@@ -59,7 +59,7 @@ type TransportOptions struct {
 //     Fetch and FetchSnapshot (follow.go, fetch.go). A broker's leader may run Kafka
 //     (kafka_leader.go, private.go).
 //  4. A node stops if its folder is an older copy (progress.go), or if its quorum was
-//     replaced (recovery.go).
+//     replaced (recovery.go). One whose folder is damaged waits for the others (await_leader.go).
 //
 // Rejected: Kafka's Vote and BeginQuorumEpoch between voters. They cannot carry
 // the entries that a raft leader pushes.
@@ -109,7 +109,7 @@ func (t *Transport) Start(n *Node, clusterID string) {
 	t.node.Store(n)
 	t.running.Go(func() { t.keepLinks(n) })
 	t.running.Go(func() { (&follower{Transport: t, node: n}).run(t.ctx) })
-	t.running.Go(func() { t.saveProgress(t.ctx, n.store) })
+	t.running.Go(func() { t.saveProgress(t.ctx, n) })
 	t.running.Go(func() { n.hashes.run(t.ctx) })
 }
 

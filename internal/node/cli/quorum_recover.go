@@ -22,6 +22,7 @@ func quorumRecover(app *cli.App) *cobra.Command {
 		Long: `Make a stopped node the only voter of a new quorum, with the metadata that it has.
 Use it only when most voters are lost for good. The node may have been a voter or a
 broker. Give it the configuration with which it will start, as to 'ottla serve'.
+If the node's metadata is damaged, the command uses the part before the damage.
 
 Without --execute the command shows what may be lost and changes nothing. Stop all
 nodes, run it on each, and execute it on one: the one with the highest epoch, and then
@@ -62,6 +63,9 @@ func writeRecovery(w io.Writer, r *datadir.Recovery) {
 	fmt.Fprintf(w, "Partitions that it leads: %d. In sync on other brokers: %d.\n\nWhat may be lost:\n", r.Led, r.Elsewhere)
 	fmt.Fprintf(w, "  - If the cluster went on without this node after %s: all later changes of\n", r.LastChange.Format(time.RFC3339))
 	fmt.Fprintf(w, "    topics, configs, users and ACLs, and the records that were written meanwhile.\n")
+	if r.Damage != "" {
+		fmt.Fprintf(w, "  - The metadata after offset %d, because %s.\n    Prefer a node whose metadata is intact.\n", r.Offset, r.Damage)
+	}
 	if len(r.Behind) > 0 {
 		fmt.Fprintf(w, "  - The last records of partitions without a surviving replica in sync: %s.\n", someOf(r.Behind))
 		fmt.Fprintf(w, "    They stay offline until 'ottla cluster elect --unclean'.\n")

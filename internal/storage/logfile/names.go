@@ -45,6 +45,7 @@ const (
 	JournalNeededFile  = "ottla_journal_needed"  // while the segments may lack records of the journal
 	RecordsLostFile    = "ottla_records_lost"    // until the controller knows that records of a journal may be lost
 	ExpiryFile         = "ottla_expiry"          // in the metadata dir; not hidden, so that `cp dir/*` copies it
+	VotersFile         = ".ottla_voters"         // in the metadata dir; package raft owns it
 	MissingFile        = ".ottla_missing"        // the logs whose folder is missing, until the controller knows
 	MovesFile          = ".ottla_moves"          // the logs that will move into this dir
 	ScrubFile          = ".ottla_scrub"          // the position of the scrubber
