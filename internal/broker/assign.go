@@ -55,11 +55,11 @@ func (n *Node) noteAssignments(img *metadata.Image, delta *metadata.Delta) {
 			}
 			dir, ok := p.Directory(n.static.NodeID)
 			log := n.storage.Log(d.New.Name, id)
-			if ok && log != nil && log.TP().TopicID == d.New.ID && log.DirID() != dir && !n.movesTo(d.New.Name, id, dir) {
-				found = append(found, assignment{log.DirID(), placed{d.New.ID, id}})
-			}
-			if ok && dir != metadata.DirLost && n.replicas.Lost(d.New.Name, id) {
+			switch lost := ok && n.replicas.Lost(d.New.Name, id); {
+			case lost && dir != metadata.DirLost:
 				found = append(found, assignment{metadata.DirLost, placed{d.New.ID, id}})
+			case !lost && ok && log != nil && log.TP().TopicID == d.New.ID && log.DirID() != dir && !n.movesTo(d.New.Name, id, dir):
+				found = append(found, assignment{log.DirID(), placed{d.New.ID, id}})
 			}
 		}
 	}
@@ -121,6 +121,18 @@ func (n *Node) assignDirs(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// reportLost waits until the metadata shows which replicas lack records, so that none of them is elected
+// when the broker is unfenced. assignDirs must be running.
+func (n *Node) reportLost(ctx context.Context) error {
+	if !n.static.BrokerRole || n.controller.Image().MetadataVersion() < metadata.DirectoriesLevel {
+		return nil
+	}
+	return n.repeat(ctx, "report the replicas that lack records", func() (bool, error) {
+		published, _ := n.publisher.published()
+		return published >= n.epoch && !n.replicas.Unreported(), nil
+	})
 }
 
 // assignmentRequest builds the request for a sorted batch.

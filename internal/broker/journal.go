@@ -1,6 +1,12 @@
 package broker
 
-import "context"
+import (
+	"context"
+	"slices"
+
+	"ottla/internal/datadir"
+	"ottla/internal/metadata"
+)
 
 // epochAfterLoss is the previous broker epoch of a broker that may have lost flushed records.
 // No registration has it, so the controller takes the broker out of ISR and ELR (R11).
@@ -11,4 +17,31 @@ const epochAfterLoss = 0
 func (n *Node) lossReported(context.Context) error {
 	n.storage.LossReported()
 	return nil
+}
+
+// replicated is storage.Options.Replicated. The quorum has not started yet, so it reads the node's own
+// copy of the metadata. That has each ISR on which this node has acknowledged records.
+func (n *Node) replicated() bool {
+	if n.static.Standalone() {
+		return false
+	}
+	img, err := datadir.ReadImage(n.static, datadir.Env{FS: n.env.FS, Now: n.env.Now})
+	if err != nil {
+		n.env.Log.Warn("cannot tell whether other nodes have the records of the journal", "error", err)
+		return false
+	}
+	return othersHaveAll(img, n.static.NodeID)
+}
+
+// othersHaveAll tells whether each partition of a broker has another replica in the ISR or the ELR.
+func othersHaveAll(img *metadata.Image, broker int32) bool {
+	other := func(id int32) bool { return id != broker }
+	for t := range img.Topics() {
+		for p := range t.Partitions() {
+			if slices.Contains(p.Replicas, broker) && !slices.ContainsFunc(p.ISR, other) && !slices.ContainsFunc(p.ELR, other) {
+				return false
+			}
+		}
+	}
+	return img.Broker(broker) != nil // otherwise the copy is too old to tell
 }

@@ -39,8 +39,6 @@ func TestBrokerWithoutItsJournalIsNotElected(t *testing.T) {
 		r.powerOff(1, 2, 3)
 		w := r.world(1)
 		w.must(w.mem.Remove(journalFile))
-		r.wantRefused(1, "the journal is missing")
-		w.must(w.mem.Rename(journalNeeded, recordsLost))
 		r.start(1)
 		r.await("the end of the other sessions", func() bool { return r.image().Broker(2).Fenced && r.image().Broker(3).Fenced })
 		if p := r.state(); slices.Contains(slices.Concat(p.ISR, p.ELR), 1) || r.onDisk(1, recordsLost) {
@@ -48,7 +46,52 @@ func TestBrokerWithoutItsJournalIsNotElected(t *testing.T) {
 		}
 		r.start(2, 3)
 		r.agree(1, 2, 3)
+		r.awaitWarning(1, journalFile+": it is missing")
 	}, smallJournal, "min.insync.replicas=3")
+}
+
+func TestMissingJournalStopsTheStartIfItMayBeTheOnlyCopy(t *testing.T) {
+	t.Parallel()
+	for name, prepare := range map[string]func(*replicaSet){
+		"no other replica is in sync": func(r *replicaSet) {
+			r.stop(2)
+			r.stop(3)
+			r.writeToJournals()
+			r.powerOff(1)
+		},
+		"all hidden files are missing": func(r *replicaSet) {
+			r.writeToJournals()
+			r.powerOff(1)
+			r.world(1).must(r.world(1).mem.Remove("/data/" + logfile.FlushedFile))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onReplicas(t, allThree, func(_ *testing.T, r *replicaSet) {
+				prepare(r)
+				w := r.world(1)
+				w.must(w.mem.Remove(journalFile))
+				r.wantRefused(1, "the journal is missing")
+				w.must(w.mem.Rename(journalNeeded, recordsLost))
+				r.start(1)
+			}, smallJournal, "min.insync.replicas=1")
+		})
+	}
+}
+
+func TestDamagedJournalNeedsNoOperator(t *testing.T) {
+	t.Parallel()
+	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
+		r.writeToJournals()
+		r.powerOff(1, 2, 3)
+		w := r.world(1)
+		w.replace(journalFile, w.files()[journalFile][:logfile.JournalBlock])
+		r.start(2, 3)
+		r.start(1)
+		r.agree(1, 2, 3)
+		if found := r.nodes[1].findings(); r.warns(1, "journal_kept") || !strings.Contains(fmt.Sprint(found), logfile.DamagedJournalFile) {
+			t.Error(found)
+		}
+	}, smallJournal)
 }
 
 func TestIdleBrokerNeedsNoJournal(t *testing.T) {
@@ -92,17 +135,18 @@ func TestKilledBrokersKeepTheRecordsOfTheirBuffers(t *testing.T) {
 func TestHealthNamesAKeptJournal(t *testing.T) {
 	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
+		r.place("sole", 1) // so the journal may have the only copy of a record
 		r.writeToJournals()
 		r.powerOff(1)
 		w := r.world(1)
 		w.must(w.mem.RemoveAll("/data/t-0"))
 		r.start(1)
 		warnings := r.nodes[1].warnings()
-		if len(warnings) != 1 || !strings.HasPrefix(warnings[0].Detail, journalFile) {
+		if len(warnings) == 0 || !strings.HasPrefix(warnings[0].Detail, journalFile) {
 			t.Fatalf("warnings: %+v", warnings)
 		}
 		w.must(w.mem.Remove(warnings[0].Detail))
-		r.await("the end of the warning", func() bool { return len(r.nodes[1].warnings()) == 0 })
+		r.await("the end of the warning", func() bool { return !r.warns(1, "journal_kept") })
 		r.agree(1, 2, 3)
 	}, smallJournal)
 }

@@ -92,6 +92,9 @@ func (n *Node) register(ctx context.Context) error {
 		if n.epoch = n.registeredEpoch(); n.epoch >= 0 { // the commit took longer than the request
 			return true, nil
 		}
+		if n.transport.KafkaLeads() && n.storage.InDoubt() { // its controller leaves a lost replica in the ELR
+			req.PreviousBrokerEpoch = epochAfterLoss
+		}
 		resp := askController(ctx, n, req, n.controller.RegisterBroker)
 		code := protocol.Code(resp.ErrorCode)
 		switch conflict := conflicts[code]; {

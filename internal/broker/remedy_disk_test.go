@@ -109,6 +109,7 @@ func TestMissingJournalIsCopiedBack(t *testing.T) {
 func TestKeptJournalIsPrintedAndMovedAway(t *testing.T) {
 	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
+		r.place("sole", 1) // so the journal may have the only copy of a record
 		r.writeToJournals()
 		r.powerOff(1)
 		w := r.world(1)
@@ -126,11 +127,11 @@ func TestKeptJournalIsPrintedAndMovedAway(t *testing.T) {
 			t.Errorf("the dump lacks the last record:\n%s", printed)
 		}
 		w.must(w.mem.Rename(kept, "/kept"))
-		r.awaitNoWarnings()
+		r.await("the end of the warning", func() bool { return !r.warns(1, "journal_kept") })
 	}, smallJournal)
 }
 
-func TestDamagedFolderIsMovedAwayBesideAnotherReplica(t *testing.T) {
+func TestDamagedFolderIsSetAsideBesideAnotherReplica(t *testing.T) {
 	t.Parallel()
 	withTiering(t, 3, func(_ *testing.T, r *tierRig) {
 		r.place("t", 1, 2)
@@ -142,12 +143,8 @@ func TestDamagedFolderIsMovedAwayBesideAnotherReplica(t *testing.T) {
 		w := r.world(1)
 		w.must(w.mem.Remove("/data/t-0/.ottla_tier"))
 		r.start(1)
-		r.awaitWarning(1, "move the folder away if another replica is in sync. Stop the node, repair what")
-		r.stop(1)
-		w.must(w.mem.Rename("/data/t-0", "/away"))
-		r.start(1)
 		r.awaitISR(1, 2)
-		r.awaitNoWarnings()
+		r.awaitWarning(1, "/data/t-0.") // the folder that was set aside
 		r.stop(2)
 		r.wantAll(0)
 	})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/controller"
 	"ottla/internal/interbroker"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -24,10 +25,14 @@ func (n *Node) openReplicas() {
 		},
 		KafkaLeads: n.transport.KafkaLeads,
 		AssignDir:  n.assignDir, Storage: n.storage, Elapsed: n.clock.Elapsed, Metrics: &n.metrics.Replication, Log: n.env.Log,
+		Repaired: n.repairs.Note,
 	})
 	n.replicas = replica.NewManager(replica.Options{
 		NodeID: n.static.NodeID, Storage: n.storage, Durability: n.static.Ottla.Durability, TopicConfig: n.topicConfig, Pause: n.pauseDisputed,
 		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs, ChooseDir: n.dirOfMove, SetBack: n.setBack.Load,
+		Elapsed: n.clock.Elapsed, Repaired: n.repairs.Note, ComparesLogs: func(img *metadata.Image, p *metadata.Partition) bool {
+			return !n.transport.KafkaLeads() && controller.ComparesLogs(img, p.Replicas)
+		},
 	})
 	n.replicas.Hold(n.static.HeldTopics)
 	n.controller.Subscribe(n.replicas.Replayed)

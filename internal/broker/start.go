@@ -104,13 +104,14 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 		n.createBucket(running)
 		close(n.current)
 		n.startClockComparison(running)
+		n.background.Go(func() { n.assignDirs(running) })
 		return nil
 	}
 	for _, step := range []func(context.Context) error{
 		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, watchFiles, n.checkData,
 		n.replaceDamagedMetadata, n.adopt, n.moveBootstrap, n.bootstrap,
 		n.openStorage, n.loadExpiry, n.openQuorum, n.verifyFirst, n.openServices, n.openBalancer, n.startQuorum,
-		n.register, n.lossReported, n.registerController, n.catchUp, n.planJoin, secure, n.unfence,
+		n.register, n.lossReported, n.registerController, n.catchUp, n.planJoin, secure, n.reportLost, n.unfence,
 	} {
 		if err := step(ctx); err != nil {
 			err = n.explainFullDisk(n.repairStale(err))
@@ -124,7 +125,6 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	n.server.Serve()
 	n.background.Go(func() { n.live(running) })
 	n.background.Go(func() { n.watch(running) })
-	n.background.Go(func() { n.assignDirs(running) })
 	n.background.Go(func() { n.transactions.WatchHanging(running) })
 	n.background.Go(func() { n.controller.RunElections(running) })
 	n.background.Go(func() { n.controller.RunGrowth(running) })
@@ -201,7 +201,7 @@ func (n *Node) openStorage(ctx context.Context) (err error) {
 		ReserveBytes: n.static.Ottla.DiskReserve, ScrubInterval: n.static.Ottla.ScrubInterval,
 		Default: defaults, Logs: n.static.Logs, HighWatermarkInterval: n.static.Replication.CheckpointInterval,
 		Producers: n.static.Producers, OnDirFailure: func(f storage.DirFailure) { n.failures <- f }, Metrics: &n.metrics,
-		OnRepair: n.repairs.Note,
+		OnRepair: n.repairs.Note, Replicated: n.replicated,
 	})
 	if err != nil {
 		return err

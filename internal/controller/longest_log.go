@@ -2,6 +2,7 @@ package controller
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -101,22 +102,29 @@ func (c *partitionChange) logEnd(replica int32) (protocol.LogEnd, bool) {
 	return e, sent && e.LeaderEpoch == c.old.LeaderEpoch
 }
 
-// awaitsLogEnds tells whether step 2 goes on. Nothing is awaited beside Apache Kafka or an
-// earlier release, which would never send it.
+// ComparesLogs tells whether an election without ISR and ELR waits for the log ends of these replicas.
+// It does not beside Apache Kafka or an earlier release, which would never send them.
+func ComparesLogs(img *metadata.Image, replicas []int32) bool {
+	return len(replicas) > 1 && !slices.ContainsFunc(replicas, func(id int32) bool {
+		b := img.Broker(id)
+		return b != nil && !hasFeature(b, FeatureLogEnds)
+	})
+}
+
+// awaitsLogEnds tells whether step 2 goes on. It also does if all replicas have lost their logs: an
+// operator must put the folders back, or ask for an empty partition.
 func (c *partitionChange) awaitsLogEnds() bool {
-	awaits := false
-	for _, id := range c.replicas {
-		b := c.view.img.Broker(id)
-		if b == nil {
-			continue
-		}
-		if !hasFeature(b, FeatureLogEnds) {
-			return false
-		}
-		_, sent := c.logEnd(id)
-		awaits = awaits || !b.Active() || c.acceptable(id) && !sent
+	if !ComparesLogs(c.view.img, c.replicas) {
+		return false
 	}
-	return awaits && len(c.replicas) > 1
+	for _, id := range c.replicas {
+		_, sent := c.logEnd(id)
+		if b := c.view.img.Broker(id); b != nil && (!b.Active() || c.acceptable(id) && !sent) {
+			return true
+		}
+	}
+	best, _ := c.logEnd(c.longest(c.old.LastKnownELR[0]))
+	return best.Offset == protocol.LogIsGone
 }
 
 // longest returns the acceptable replica with the longest log. It is preferred unless

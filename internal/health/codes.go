@@ -102,6 +102,12 @@ var (
 	PartitionsEmptied = Define(OfNode, "partitions_emptied",
 		"Folders of partitions were missing after a crash, so the partitions began empty.",
 		"Stop the node, and put the folders back.")
+	ReplicasIncomplete = Define(OfNode, "replicas_incomplete",
+		"Replicas on a broker lack their last records or their folder, and their partitions have no leader to copy from.",
+		"Start the other replicas. If that does not help, put the files back or run an unclean election. See [a replica that lacks its end](replication.md#a-replica-that-lacks-its-end).")
+	RecordsTruncated = Define(OfNode, "records_truncated",
+		"Within the last day, a follower has truncated committed records, because a new leader lacks them.",
+		"Print the `.cut` files with `ottla storage dump`, and produce again what you need. See [truncated records](replication.md#truncated-records).")
 	JournalKept = Define(OfNode, "journal_kept",
 		"A journal contains records that may be missing from their partitions.",
 		"Print the journal with `ottla storage dump`, produce the missing records again, and move the file away.")

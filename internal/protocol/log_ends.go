@@ -17,6 +17,9 @@ type LogEnd struct {
 	Offset    int64
 }
 
+// LogIsGone is the Offset of a replica that has lost its log, and has begun an empty one.
+const LogIsGone = -1
+
 // AppendLogEnds appends the value of a LogEndsTag.
 func AppendLogEnds(dst []byte, ends []LogEnd) []byte {
 	for _, e := range ends {

@@ -54,7 +54,7 @@ func (m *Manager) Apply(img *metadata.Image, delta *metadata.Delta) error {
 		m.findStrays(img)
 		errs = append(errs, m.resumeMoves())
 	}
-	m.options.Storage.ForgetMissing(m.lossUnreported)
+	m.options.Storage.ForgetMissing(m.lacksRecords)
 	if len(delta.Brokers) > 0 {
 		for p := range m.All() {
 			p.brokersChanged()
@@ -130,6 +130,7 @@ func (m *Manager) end(t *metadata.Topic, partition int32) bool {
 	if p != nil && p.tp.TopicID == t.ID {
 		delete(m.partitions, k)
 		delete(m.incomplete, k)
+		delete(m.doubts, k)
 	}
 	m.mu.Unlock()
 	if p != nil && p.tp.TopicID == t.ID {
@@ -157,6 +158,7 @@ func (m *Manager) applyPartitions(img *metadata.Image, d metadata.TopicDelta) (e
 			errs = append(errs, err)
 			continue
 		}
+		m.followDoubt(p, now, c.UncleanLeader)
 		p.apply(now, c)
 		m.noteIncomplete(p, now)
 		m.runHooks(img, p)
@@ -199,8 +201,12 @@ func (m *Manager) obtain(t *metadata.Topic, part *metadata.Partition, c *config.
 		p.close(fmt.Errorf("%w: another topic took the name %s", ErrUnknownTopicOrPartition, t.Name))
 	}
 	tp := storage.TopicPartition{Topic: t.Name, TopicID: t.ID, Partition: part.ID}
-	emptied := m.options.Storage.Missing(tp.Topic, tp.Partition) != storage.NotMissing
 	log, err := m.openLog(tp, part, c)
+	emptied := m.options.Storage.Missing(tp.Topic, tp.Partition) != storage.NotMissing
+	var d *doubt
+	if err == nil {
+		d = m.findDoubt(log, part)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err != nil {
@@ -209,6 +215,9 @@ func (m *Manager) obtain(t *metadata.Topic, part *metadata.Partition, c *config.
 		return nil, err
 	}
 	delete(m.failed, k)
+	if m.doubts[k] = d; d == nil {
+		delete(m.doubts, k)
+	}
 	p = newPartition(tp, &m.options, log)
 	p.emptied, m.partitions[k] = emptied, p
 	m.noteUnflushed(p)

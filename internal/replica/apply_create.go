@@ -19,17 +19,26 @@ const lostRemedy = "put it back and restart, or start a broker with another repl
 
 func (m *Manager) createLog(tp storage.TopicPartition, part *metadata.Partition, c *config.Topic) (*storage.Log, error) {
 	dir, _ := part.Directory(m.options.NodeID)
-	absence := m.options.Storage.Missing(tp.Topic, tp.Partition)
 	electedEmpty := dir == metadata.DirUnassigned && part.Recovering && m.electable(part)
-	// In doubt, the folder counts as missing if another replica can lead. A false alarm then costs
+	replicated := len(part.Replicas) > 1
+	stepsBack := replicated && !electedEmpty && m.stepsBack(part, c.UncleanLeader)
+	if broken := m.options.Storage.BrokenBy(tp.Topic, tp.Partition); broken != nil && stepsBack {
+		return nil, fmt.Errorf("%w or damaged: %w", errLost, broken)
+	} else if broken != nil && replicated {
+		if err := m.options.Storage.SetAsideBroken(tp); err != nil {
+			return nil, err
+		}
+	}
+	absence := m.options.Storage.Missing(tp.Topic, tp.Partition)
+	// In doubt, the folder counts as missing if there is another replica. A false alarm then costs
 	// little, while an empty leader would lose all records.
-	missing := absence == storage.SurelyMissing || absence == storage.MaybeMissing && len(part.ISR)+len(part.ELR) > 1
+	missing := absence == storage.SurelyMissing || absence == storage.MaybeMissing && replicated
 	switch {
 	case electedEmpty && !m.options.Storage.AllOnline():
 		return nil, fmt.Errorf("%w, and may be in the log dir that is offline: repair that dir, or remove it from log.dirs, and restart", errLost)
-	case missing && !electedEmpty && m.needed(part, c):
+	case missing && (stepsBack || !replicated && !electedEmpty && m.needed(part, c)):
 		return nil, fmt.Errorf("%w: "+lostRemedy, errLost, tp.Topic)
-	case dir == metadata.DirMigrating, dir == metadata.DirUnassigned, m.replaced(dir, part, c):
+	case dir == metadata.DirMigrating, dir == metadata.DirUnassigned, m.replaced(dir, part, c), missing && m.gone(dir):
 		dir = metadata.UUID{}
 	case m.gone(dir):
 		return nil, fmt.Errorf("its folder or its disk is gone: "+lostRemedy, tp.Topic)
@@ -39,7 +48,7 @@ func (m *Manager) createLog(tp storage.TopicPartition, part *metadata.Partition,
 	if absence != storage.NotMissing {
 		m.options.Log.Warn("a checkpoint lists a partition whose folder is missing; the replica begins empty", "topic", tp.Topic, "partition", tp.Partition)
 	}
-	if absence == storage.MaybeMissing && m.needed(part, c) {
+	if !missing && absence == storage.MaybeMissing && m.needed(part, c) {
 		m.mu.Lock()
 		m.emptied = append(m.emptied, tp.Topic)
 		m.mu.Unlock()
@@ -82,21 +91,13 @@ func (m *Manager) gone(dir metadata.UUID) bool {
 	return store.AllOnline() && !slices.ContainsFunc(store.Dirs(), func(d storage.Dir) bool { return d.ID == dir })
 }
 
-// Lost tells whether a replica has no log and must not begin an empty one. The
-// controller cannot tell that from the node's log dirs.
+// Lost tells whether a replica must not be elected: it has no log and must not begin an empty one, or it
+// steps back (doubt.go). The controller cannot tell that from the node's log dirs.
 func (m *Manager) Lost(topic string, partition int32) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return errors.Is(m.failed[key{topic, partition}], errLost)
-}
-
-// lossUnreported tells whether a replica is Lost, and the metadata does not say so yet.
-func (m *Manager) lossUnreported(topic string, partition int32) bool {
-	if !m.Lost(topic, partition) {
-		return false
-	}
-	dir, _ := m.image.Load().TopicByName(topic).Partition(partition).Directory(m.options.NodeID)
-	return dir != metadata.DirLost
+	k := key{topic, partition}
+	return errors.Is(m.failed[k], errLost) || m.doubts[k] != nil && m.doubts[k].lost
 }
 
 // Emptied returns the topics with a replica that began empty at this start, and may have had

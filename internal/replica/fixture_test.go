@@ -119,7 +119,7 @@ func closed(c <-chan struct{}) bool {
 // testOptions returns the options of a Manager with or without fsync
 // durability.
 func testOptions(durable bool) *Options {
-	o := &Options{NodeID: self, Durability: config.PageCache, Metrics: new(metrics.Metrics), Log: quiet(), image: metadata.Empty, active: new(activeList)}
+	o := &Options{NodeID: self, Durability: config.PageCache, Metrics: new(metrics.Metrics), Log: quiet(), image: metadata.Empty, active: new(activeList), cuts: new(cuts)}
 	if durable {
 		o.Durability = config.Fsync
 	}

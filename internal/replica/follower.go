@@ -174,7 +174,7 @@ func (f *Follower) Append(batches []byte, highWatermark, logStart int64) error {
 
 // Truncate handles the leader's answer that the logs diverge. It truncates the log to the end of the
 // epoch, here or on the leader, whichever is lower (KIP-101, KIP-279). The next fetch may diverge
-// again, in an earlier epoch.
+// again, in an earlier epoch. Committed records are first copied to .cut files.
 func (f *Follower) Truncate(leader EpochEnd) error {
 	p := f.Partition
 	return f.write(func(log *storage.Log) error {
@@ -187,8 +187,11 @@ func (f *Follower) Truncate(leader EpochEnd) error {
 			to = min(to, own)
 		}
 		if hw := p.hw.Load(); to < hw {
+			kept := describeKept(log.KeepEnd(to))
 			p.options.Log.Warn("truncating committed records that the leader does not have",
-				"topic", p.tp.Topic, "partition", p.tp.Partition, "offset", to, "high watermark", hw, "leader", f.Leader)
+				"topic", p.tp.Topic, "partition", p.tp.Partition, "offset", to, "high watermark", hw, "leader", f.Leader, "kept", kept)
+			p.options.cuts.note(p.tp.Topic, fmt.Sprintf("offsets %d to %d of %s-%d, which the leader %d lacks; kept: %s",
+				to, hw-1, p.tp.Topic, p.tp.Partition, f.Leader, kept))
 		}
 		return log.TruncateTo(to)
 	})

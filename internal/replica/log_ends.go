@@ -29,6 +29,11 @@ func (m *Manager) LogEnds(limit int) (ends []protocol.LogEnd) {
 		}
 		if p := m.partitions[k]; p != nil && p.err() == nil {
 			end := p.Log().EndOffset()
+			if d := m.doubts[k]; d != nil && !d.truncated && d.gone {
+				end = protocol.LogIsGone
+			} else if d != nil && !d.truncated {
+				end = min(end, d.trusted)
+			}
 			ends = append(ends, protocol.LogEnd{
 				TopicID: p.tp.TopicID, Partition: k.partition, LeaderEpoch: leaderEpoch, LastEpoch: p.Log().EpochAt(end - 1), Offset: end,
 			})

@@ -18,6 +18,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
@@ -46,6 +47,13 @@ type Options struct {
 	Log     *slog.Logger
 	// ChooseDir returns the log dir for a new replica, or zero to let Storage choose. It may be nil.
 	ChooseDir func(*metadata.Image, storage.TopicPartition) metadata.UUID
+	// ComparesLogs tells whether the controller would elect the longest log of a partition that has no
+	// ISR and no ELR. It may be nil.
+	ComparesLogs func(*metadata.Image, *metadata.Partition) bool
+	// Repaired is told of each damaged file that a replica has got over. It may be nil.
+	Repaired func(file, what string)
+	// Elapsed is a monotonic clock. It may be nil.
+	Elapsed func() time.Duration
 	// Replicator talks to the other nodes; nil: there are none.
 	Replicator Replicator
 
@@ -56,6 +64,7 @@ type Options struct {
 	// NewManager sets the following fields.
 	image  func() *metadata.Image
 	active *activeList
+	cuts   *cuts
 }
 
 // Replicator does the network part of replication (package replication). Its
@@ -99,6 +108,8 @@ type Manager struct {
 	failed map[key]error
 	// incomplete has the partitions that LogEnds reports, each with its leader epoch.
 	incomplete map[key]int32
+	// doubts has the replicas that may lack their last records.
+	doubts map[key]*doubt
 	// held lists the topics whose retention and compaction Hold has paused, sorted.
 	held []string
 	// emptied lists the topics with a replica that began empty although it may have had records.
@@ -128,10 +139,11 @@ func NewManager(o Options) *Manager {
 		o.Metrics = new(metrics.Metrics)
 	}
 	m := &Manager{options: o, partitions: map[key]*Partition{}, failed: map[key]error{}, offline: map[[16]byte]storage.DirFailure{}}
-	m.incomplete = map[key]int32{}
+	m.incomplete, m.doubts = map[key]int32{}, map[key]*doubt{}
 	m.image.Store(metadata.Empty())
 	m.deleted = topicsOnDisk(o.Storage)
 	m.options.image, m.options.active = m.image.Load, new(activeList)
+	m.options.cuts = &cuts{elapsed: o.Elapsed}
 	m.elected, m.moved = make(chan struct{}), make(chan struct{}, 1)
 	return m
 }

@@ -69,6 +69,8 @@ type Partition struct {
 	loss *Loss
 	// emptied is true if the log began empty at this start, because its folder was missing. It never changes.
 	emptied bool
+	// lacksEnd is true if the replica was elected while in doubt. Manager.applying guards it.
+	lacksEnd bool
 	// active is true while a call of Check is due; see activeList.
 	active bool
 	// closed is the reason why the partition is no longer served: it was

@@ -58,8 +58,8 @@ func (p *Partition) mayLackMarkers(was, m *metadata.Partition) bool {
 		return false
 	case p.options.image().MayLackMarkers(m):
 		return true
-	case p.options.SetBack != nil && p.options.SetBack():
-		return true // the controller believes that this node has the last leader's log, but its disk is an older copy
+	case p.lacksEnd, p.options.SetBack != nil && p.options.SetBack():
+		return true // the controller believes that this node has the last leader's log, but it is damaged or an older copy
 	case was == nil || was.Recovering:
 		return false
 	case !p.durable.Load() || config.IsInternal(p.tp.Topic):

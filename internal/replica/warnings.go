@@ -2,13 +2,18 @@ package replica
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
 
 	"ottla/internal/health"
+	"ottla/internal/metadata"
 )
 
 // Warnings returns the findings about the folders of a node.
 func (m *Manager) Warnings(node int32) []health.Finding {
-	return append(m.emptiedWarnings(node), m.strayWarnings(node)...)
+	return slices.Concat(m.emptiedWarnings(node), m.strayWarnings(node), m.doubtWarnings(node), m.options.cuts.warnings(node))
 }
 
 // emptiedWarnings names the topics that may have lost a folder before this start.
@@ -23,5 +28,74 @@ func (m *Manager) emptiedWarnings(node int32) []health.Finding {
 		Message: fmt.Sprintf("broker %d has begun partitions empty whose folders were missing after a crash", node),
 		Topics:  topics,
 		Remedy:  "unless these topics were just created again, stop the node and put the folders back. A restart ends this warning",
+	}}
+}
+
+// doubtWarnings names the replicas that lack records, and whose partition has no leader to copy them from.
+func (m *Manager) doubtWarnings(node int32) []health.Finding {
+	w := health.Finding{
+		Code:    health.ReplicasIncomplete,
+		Node:    &node,
+		Message: fmt.Sprintf("replicas on broker %d lack records, and their partitions have no leader", node),
+		Remedy: "start the brokers of the other replicas, or put the files back and restart. If the partitions still have no leader, " +
+			"run 'ottla cluster elect --unclean --execute', which continues with the records that remain",
+	}
+	for k, placed := range m.lacking() {
+		if placed.Leader != metadata.NoLeader || len(placed.Replicas) == 1 {
+			continue
+		}
+		w.Topics = append(w.Topics, k.topic)
+		if d := m.doubtOf(k); d != nil {
+			w.Detail = max(w.Detail, d.File+": "+d.Reason)
+		} else {
+			w.Detail = max(w.Detail, fmt.Sprintf("the folder %s-%d is missing or cannot be opened", k.topic, k.partition))
+		}
+	}
+	if w.Topics = slices.Compact(slices.Sorted(slices.Values(w.Topics))); len(w.Topics) == 0 {
+		return nil
+	}
+	return []health.Finding{w}
+}
+
+// cutsNotice is how long health reports a truncation of committed records, so that a daily check sees it.
+const cutsNotice = 24 * time.Hour
+
+// cuts remembers that followers have truncated committed records.
+type cuts struct {
+	// elapsed is Options.Elapsed. Without it, nothing is remembered.
+	elapsed func() time.Duration
+
+	mu     sync.Mutex
+	topics map[string]bool
+	latest string
+	until  time.Duration
+}
+
+func (c *cuts) note(topic, detail string) {
+	if c.elapsed == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.elapsed() >= c.until {
+		c.topics = map[string]bool{}
+	}
+	c.topics[topic], c.latest, c.until = true, detail, c.elapsed()+cutsNotice
+}
+
+func (c *cuts) warnings(node int32) []health.Finding {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.topics == nil || c.elapsed() >= c.until {
+		return nil
+	}
+	return []health.Finding{{
+		Code:    health.RecordsTruncated,
+		Node:    &node,
+		Message: fmt.Sprintf("broker %d has truncated committed records that a new leader lacks", node),
+		Topics:  slices.Sorted(maps.Keys(c.topics)),
+		Detail:  "the latest are " + c.latest,
+		Remedy: "print the .cut files that the node's log names with 'ottla storage dump --print-data-log FILE', " +
+			"produce again what you need, and remove the files",
 	}}
 }

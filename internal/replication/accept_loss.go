@@ -85,11 +85,14 @@ func (c *copier) giveUp(f *storage.Future, end int64) error {
 	return f.GiveUp(to)
 }
 
-// logRepair reports a repair that has ended. offset is where the first damage was.
-func (c *copier) logRepair(offset int64) {
+// logRepair reports a repair that has ended. file and offset tell where the first damage was.
+func (c *copier) logRepair(file string, offset int64) {
 	s, tp := c.service, c.partition.TopicPartition()
 	if len(c.givenUp) == 0 {
 		s.o.Log.Info("repaired a partition from another replica", "log", c.partition.Log().Path(), "offset", offset)
+		if s.o.Repaired != nil {
+			s.o.Repaired(file, fmt.Sprintf("records from offset %d were damaged or missing, and were copied from another replica", offset))
+		}
 		return
 	}
 	s.loss.mu.Lock()

@@ -87,9 +87,13 @@ func (s *Service) repairs(m *replica.Manager) {
 			if err := c.probe(offset); err != nil && !c.mayGiveUp(err) {
 				continue // copying is useless until a replica has the records
 			}
+			file := log.Path()
+			if ranges := log.Damaged(); len(ranges) > 0 {
+				file = ranges[0].File
+			}
 			if err := c.run(log.DirID()); err == nil {
 				s.o.Metrics.Repairs.Add(1)
-				c.logRepair(offset)
+				c.logRepair(file, offset)
 			} else if s.ctx.Err() == nil {
 				pause := min(max(repairInterval, 2*failed[log].pause), copyPause)
 				failed[log] = retry{s.o.Elapsed() + pause, pause}

@@ -43,6 +43,8 @@ type Options struct {
 	Elapsed func() time.Duration
 	Metrics *metrics.Replication
 	Log     *slog.Logger
+	// Repaired is told of each damaged file whose records were copied from another replica. It may be nil.
+	Repaired func(file, what string)
 }
 
 // Service is the replica.Replicator of a node. All methods may be called by several

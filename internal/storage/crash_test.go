@@ -218,6 +218,9 @@ func (c *crashes) reopen(clone *vfs.Mem, what string) *survivor {
 	if w.m, err = OpenManager(context.Background(), w.o); err != nil {
 		w.fatal("%v", err)
 	}
+	if w.m.InDoubt() {
+		w.fatal("a crash has raised a doubt")
+	}
 	for tp, err := range w.m.Broken() {
 		w.fatal("%v is broken: %v", tp, err)
 	}

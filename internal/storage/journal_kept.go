@@ -11,14 +11,36 @@ import (
 	"ottla/internal/vfs"
 )
 
+func (d *dir) replicated() bool {
+	return d.manager.options.Replicated != nil && d.manager.options.Replicated()
+}
+
+// giveUpJournal lets a dir open without its journal, if other nodes have the records. It refuses a dir
+// that lacks .ottla_flushed too. That is a copy without the hidden files: the original still has the
+// journal, and the other nodes may have been copied in the same way.
+func (d *dir) giveUpJournal(state logfile.JournalState) error {
+	if !state.HasFlushed || !d.replicated() {
+		return logfile.ErrJournalMissing
+	}
+	d.env.repaired(d.journalPath(), "it is missing or empty; the replicas copy its records from their leaders")
+	return d.markRecordsLost()
+}
+
 // keepJournal renames a journal that could not be replayed in full. Only an operator removes it then.
-func (d *dir) keepJournal(why string, incomplete []string) error {
+// If other nodes have its records, no operator is asked, and the next such journal replaces it.
+func (d *dir) keepJournal(why string, incomplete []string, replicated bool) error {
 	name, err := d.keptJournalName()
 	if err != nil {
 		return err
 	}
-	d.env.log.Error("keeping the journal; partitions may lack records that `ottla storage dump` shows in it",
-		"kept in", name, "reason", why, "not replayed", incomplete)
+	if replicated {
+		name = filepath.Join(d.path, logfile.DamagedJournalFile)
+		d.env.repaired(d.journalPath(), fmt.Sprintf("%s; it was renamed to %s, and the replicas copy its records from their leaders", why, name))
+	} else {
+		d.keptJournals = append(d.keptJournals, name)
+		d.env.log.Error("keeping the journal; partitions may lack records that `ottla storage dump` shows in it",
+			"kept in", name, "reason", why, "not replayed", incomplete)
+	}
 	if err := d.markRecordsLost(); err != nil {
 		return err
 	}
@@ -33,7 +55,6 @@ func (d *dir) keepJournal(why string, incomplete []string) error {
 	if err := d.env.fs.Rename(d.journalPath(), name); err != nil {
 		return err
 	}
-	d.keptJournals = append(d.keptJournals, name)
 	return d.env.fs.SyncDir(d.path)
 }
 

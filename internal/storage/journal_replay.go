@@ -73,7 +73,10 @@ func (d *dir) readJournal() error {
 		return err
 	}
 	if state.Missing() {
-		return logfile.ErrJournalMissing
+		if err := d.giveUpJournal(state); err != nil {
+			return err
+		}
+		state.Lost = true
 	}
 	d.keptJournals, d.recordsLost = state.Kept, state.Lost
 	if state.Lost {
@@ -221,7 +224,7 @@ func (d *dir) finishReplay() error {
 	case p.keep == "":
 		return d.removeJournal()
 	}
-	return d.keepJournal(p.keep, incomplete)
+	return d.keepJournal(p.keep, incomplete, !p.foreign && d.replicated())
 }
 
 // checkReplay compares the journal with the segments again, and logs what was replayed. It names the

@@ -126,6 +126,8 @@ type Log struct {
 	removals removals
 	// damage lists the ranges that cannot be served, by offset.
 	damage []Damage
+	// doubts is nil unless the log may lack its end.
+	doubts *doubts
 	// unreadable is an offset at which the disk gave the scrubber an error, or nil. Reads still try it.
 	unreadable *int64
 	// uncleanable is the error that excludes the log from compaction until the next start, or nil.

@@ -89,6 +89,9 @@ type Options struct {
 	// reads, fails with ErrStorage. Close waits for OnDirFailure to return.
 	OnDirFailure func(DirFailure)
 
+	// Replicated tells whether other nodes have the committed records of all partitions of this one. The
+	// open asks that if a journal is missing or damaged. It may be nil.
+	Replicated func() bool
 	// OnRepair is told of each damaged file, and of what was done about it. It must not wait or call
 	// the Manager. If it is nil, that is only logged.
 	OnRepair func(file, what string)

@@ -614,10 +614,8 @@ func (r *recovery) finish() error {
 	if err := r.missStart(); err != nil {
 		return err
 	}
-	if r.seal {
-		if err := r.sealLast(); err != nil {
-			return err
-		}
+	if err := r.settleEnd(); err != nil {
+		return err
 	}
 	if l.end < l.start {
 		if err := r.restartAt(l.start); err != nil {

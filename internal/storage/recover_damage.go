@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -122,7 +121,7 @@ func (r *recovery) cutTail(s *segment, scan *logfile.Scanner, find *resync, pos 
 	if err != nil {
 		return err
 	}
-	kept, err := r.keepBytes(s, scan)
+	kept, err := l.keepBytes(s, scan.Pos, s.size)
 	if err != nil {
 		return err
 	}
@@ -170,45 +169,6 @@ func (r *recovery) countBatches(s *segment, h vfs.File, find *resync, pos int64)
 	}
 }
 
-// keepBytes copies the end of a segment durably to a separate file.
-func (r *recovery) keepBytes(s *segment, scan *logfile.Scanner) (string, error) {
-	fsys := r.log.env.fs
-	name, err := r.cutName(s, scan.Pos)
-	if err != nil {
-		return "", err
-	}
-	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
-	if err != nil {
-		return "", err
-	}
-	var sum vfs.Checksum
-	for at := scan.Pos; err == nil && at < s.size; {
-		part := r.buf[:min(int64(len(r.buf)), s.size-at)]
-		if err = logfile.ReadFull(scan.File, part, at); err == nil {
-			sum.Add(part)
-			_, err = f.WriteAt(part, at-scan.Pos)
-		}
-		at += int64(len(part))
-	}
-	if err == nil {
-		err = sum.SyncAndVerify(f)
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		return "", err
-	}
-	return name, fsys.SyncDir(r.log.path)
-}
-
-// cutName returns an unused file name for the bytes removed from a segment at pos.
-func (r *recovery) cutName(s *segment, pos int64) (string, error) {
-	for n := 0; ; n++ {
-		name := filepath.Join(r.log.path, fmt.Sprintf("%s.%d.%d%s", logfile.SegmentName(s.base, logfile.LogSuffix), pos, n, logfile.CutSuffix))
-		if _, err := r.log.env.fs.Stat(name); err != nil {
-			return name, vfs.IgnoreNotExist(err)
-		}
-	}
-}
-
 // moveAside removes a segment outside the offsets of the log. If it is not empty, it is
 // kept under another name.
 func (r *recovery) moveAside(s *segment) error {
@@ -217,7 +177,7 @@ func (r *recovery) moveAside(s *segment) error {
 		l.env.log.Warn("removing a segment behind the end that was found", "log", l.path, "segment", s.base, "end", l.end)
 		return s.removeFiles()
 	}
-	name, err := r.cutName(s, 0)
+	name, err := l.cutName(s, 0)
 	if err != nil {
 		return err
 	}
@@ -249,12 +209,16 @@ func (r *recovery) cutAt(s *segment, scan *logfile.Scanner) error {
 func (r *recovery) missEnd() {
 	l := r.log
 	if !l.keepsDamage() || l.end >= r.known || r.point == afterCleanStop && l.end == r.snapshotAt() {
-		return // a clean stop takes a snapshot at the end, so if one is there, only the recovery point is wrong
+		return // a clean stop takes a snapshot at the end, so the recovery point is wrong, or the folder is an older copy; see findDoubt
 	}
 	s := l.active()
 	l.addDamage(s, Damage{File: l.logFile(s), Segment: s.base, From: l.end, To: r.known, Pos: s.size, End: s.size,
-		Reason: fmt.Sprintf("the log ends at offset %d, it was flushed up to %d", l.end, r.known)})
+		Reason: endsEarly(l.end, r.known)})
 	l.end, r.seal = r.known, true
+}
+
+func endsEarly(end, known int64) string {
+	return fmt.Sprintf("the log ends at offset %d, it was flushed up to %d", end, known)
 }
 
 // snapshotAt returns the offset of the newest producer snapshot that was found, -1
@@ -297,6 +261,15 @@ func (r *recovery) missFrom(begin int64) {
 	l.addDamage(first, Damage{File: filepath.Join(l.path, logfile.SegmentName(begin, logfile.LogSuffix)), Segment: begin, From: begin, To: first.base,
 		Reason: fmt.Sprintf("the log began at offset %d, its first segment begins at %d", begin, first.base)})
 	l.start = begin
+}
+
+// settleEnd handles an end that is missing or damaged. The doubt comes first, because the new segment
+// hides the damage from the next start.
+func (r *recovery) settleEnd() error {
+	if err := r.findDoubt(); err != nil || !r.seal {
+		return err
+	}
+	return r.sealLast()
 }
 
 // sealLast starts a new segment at the end, so that nothing is appended after

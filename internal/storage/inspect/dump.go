@@ -350,7 +350,8 @@ func (d *dumper) small(base string) error {
 		}
 	case base == logfile.CleanShutdownFile:
 		parse = func(data []byte) error { add("clean shutdown", DumpField{"content", string(data)}); return nil }
-	case base == logfile.ExpiryFile, base == logfile.VotersFile, base == logfile.JournalNeededFile, base == logfile.RecordsLostFile, base == logfile.RemovalsFile:
+	case base == logfile.ExpiryFile, base == logfile.VotersFile, base == logfile.JournalNeededFile, base == logfile.RecordsLostFile, base == logfile.RemovalsFile,
+		strings.HasSuffix(base, logfile.DoubtSuffix):
 		parse = func(data []byte) error { add(base, DumpField{"content", string(data)}); return nil }
 	case base == logfile.LeaderEpochsFile:
 		parse = func(data []byte) error {

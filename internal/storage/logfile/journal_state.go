@@ -18,6 +18,9 @@ var ErrJournalMissing = fmt.Errorf("the journal is missing, and may have the onl
 	"Copy %s and the other hidden files from the original dir. If it is lost, rename %s to %s to start without these records",
 	JournalFile, JournalNeededFile, RecordsLostFile)
 
+// DamagedJournalFile is the last journal that could not be replayed in full, while other nodes had its records.
+const DamagedJournalFile = JournalFile + ".damaged"
+
 // JournalNeededKey has a line in .ottla_flushed if the release that wrote the file knows
 // JournalNeededFile. Earlier releases drop the line. The key is not a valid topic name.
 var JournalNeededKey = PartitionKey{Topic: "/journal-needed"}
@@ -32,6 +35,8 @@ type JournalState struct {
 	Lost bool
 	// Clean is true if CleanShutdownFile exists.
 	Clean bool
+	// HasFlushed is true if FlushedFile exists, which is written before JournalNeededFile.
+	HasFlushed bool
 	// EarlierRelease is true if the last release that ran does not know JournalNeededFile.
 	EarlierRelease bool
 	// Kept are the paths of the journals that recoveries have set aside.
@@ -60,6 +65,8 @@ func ReadJournalState(fsys vfs.FS, dir string) (s JournalState, _ error) {
 			s.Needed = true
 		case name == RecordsLostFile:
 			s.Lost = true
+		case name == FlushedFile:
+			s.HasFlushed = true
 		case name == CleanShutdownFile:
 			s.Clean = true
 		case strings.HasPrefix(name, JournalFile) && strings.HasSuffix(name, CutSuffix):
