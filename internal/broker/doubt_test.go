@@ -151,6 +151,29 @@ func TestPartitionWithoutAnyFolderWaitsForTheOperator(t *testing.T) {
 	}, quickPreference)
 }
 
+func TestEndThatIsPutBackIsServed(t *testing.T) {
+	t.Parallel()
+	for _, replicas := range [][]int32{{1}, {1, 2}} {
+		onReplicas(t, replicas, func(_ *testing.T, r *replicaSet) {
+			r.write("first")
+			older := r.folderOf(1)
+			r.stop(2)
+			r.write("only on 1")
+			r.stop(1)
+			whole := r.folderOf(1)[firstSegment]
+			endFaults["a damaged end"](r, 1, older)
+			r.start(1)
+			r.awaitWarning(1, firstSegment)
+			r.awaitWarning(1, "back and restart")
+			r.stop(1)
+			r.world(1).replace(firstSegment, whole)
+			r.start(1, 2)
+			r.agree(replicas...)
+			r.wantNoDoubtOnDisk(1)
+		}, "min.insync.replicas=1", "ottla.journal.bytes=0")
+	}
+}
+
 // Without a comparison of logs, the controller would elect the last leader as soon as it is back.
 func TestLastLeaderStaysLostIfLogsAreNotCompared(t *testing.T) {
 	t.Parallel()

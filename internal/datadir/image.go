@@ -12,5 +12,8 @@ func ReadImage(cfg *config.Broker, env Env) (*metadata.Image, error) {
 	if err != nil {
 		return nil, err
 	}
+	if s.Damage != nil {
+		return nil, s.Damage
+	}
 	return s.Image, nil
 }

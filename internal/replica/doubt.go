@@ -46,7 +46,10 @@ type doubt struct {
 func (m *Manager) findDoubt(log *storage.Log, part *metadata.Partition) *doubt {
 	tp := log.TP()
 	if len(part.Replicas) == 1 {
-		m.logFailure(tp, log.EndDoubt())
+		if d, found := log.DoubtfulEnd(); found {
+			m.repaired(d, "no other replica exists, so the partition lacks these records; to get them back, put the file back and restart before producers write")
+			m.logFailure(tp, log.EndDoubt())
+		}
 		return nil
 	}
 	trusted := log.EndOffset()
@@ -109,12 +112,16 @@ func (m *Manager) followDoubt(p *Partition, now *metadata.Partition, uncleanElec
 		return
 	}
 	m.logFailure(p.tp, p.Log().EndDoubt())
-	outcome := "; the replica has copied the records from its leader"
 	if leads {
-		outcome = fmt.Sprintf("; no other replica was known to have more, so the partition continues at offset %d", p.Log().EndOffset())
+		m.repaired(d.Doubt, fmt.Sprintf("no other replica was known to have more, so the partition continues at offset %d", p.Log().EndOffset()))
+	} else {
+		m.repaired(d.Doubt, "the replica has copied the records from its leader")
 	}
+}
+
+func (m *Manager) repaired(d storage.Doubt, outcome string) {
 	if m.options.Repaired != nil {
-		m.options.Repaired(d.File, d.Reason+outcome)
+		m.options.Repaired(d.File, d.Reason+"; "+outcome)
 	}
 }
 

@@ -53,7 +53,9 @@ func (r *recovery) findDoubt() error {
 	if !l.keepsDamage() {
 		return nil
 	}
-	r.readDoubts()
+	if err := r.readDoubts(); err != nil {
+		return err
+	}
 	found := Doubt{Intact: l.end}
 	for _, d := range slices.Backward(l.damage) {
 		if d.To >= found.Intact && d.From < found.Intact {
@@ -71,7 +73,7 @@ func (r *recovery) findDoubt() error {
 
 // readDoubts finds the markers of earlier starts. An earlier release or Kafka leaves them in place, so
 // INTACT counts only if nothing was appended or truncated since.
-func (r *recovery) readDoubts() {
+func (r *recovery) readDoubts() error {
 	l := r.log
 	for name := range r.folder.Sizes {
 		if !strings.HasSuffix(name, logfile.DoubtSuffix) {
@@ -81,9 +83,34 @@ func (r *recovery) readDoubts() {
 		intact, err := strconv.ParseInt(strings.Trim(strings.TrimSuffix(suffix, logfile.DoubtSuffix), "."), 10, 64)
 		if err != nil || end != l.end || l.active().size > 0 {
 			intact = l.end
+		} else if intact < end && l.wholeFrom(intact) { // an operator has put the file back
+			if err := l.env.fs.Remove(filepath.Join(l.path, name)); err != nil {
+				return err
+			}
+			l.names++
+			continue
 		}
 		l.addDoubt(Doubt{File: l.path, Reason: "an earlier start found its end missing or damaged", Intact: intact}, name)
 	}
+	return nil
+}
+
+// wholeFrom tells whether valid batches reach from an offset to the log end.
+func (l *Log) wholeFrom(offset int64) bool {
+	epoch := l.epochs.At(offset - 1)
+	for _, s := range l.segments[floor(l.segments, offset):] {
+		err := l.walk(s, func(scan *logfile.Scanner) error {
+			if b := scan.Header; b.BaseOffset() >= offset && b.LeaderEpoch() >= epoch {
+				offset, epoch = b.NextOffset(), b.LeaderEpoch()
+				return scan.CheckCRC()
+			}
+			return nil
+		})
+		if err != nil {
+			return false
+		}
+	}
+	return offset == l.end
 }
 
 // addDoubt merges a doubt with the known one. The caller holds mu or owns the log.
