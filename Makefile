@@ -34,7 +34,7 @@ DIST     := GOTOOLCHAIN=go$(shell cat .go-version) $(GO) run . -root ../.. -out 
 	-image=$(IMAGE) -debs '$(CURDIR)/.peers/debian' -apt-sources '$(abspath $(APT_SOURCES))'
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test check test-long test-long-record test-long-steps cover sim-mirror test-full quick unit slowest test-tools race race-all compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short operations-short operations operations-sites sim sim-bucket sim-durabilities mutants chaos migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
+.PHONY: help vulncheck build serve test check test-long test-long-record test-long-steps cover sim-mirror sim-damage test-full quick unit slowest test-tools race race-all compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short operations-short operations operations-sites sim sim-bucket sim-durabilities mutants chaos migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
 
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -54,7 +54,7 @@ check: ## what else a change must pass: linters, race detector, simulator, peers
 
 # Each package of interop/ with tests is a step of its own, so that an interrupted run loses little.
 INTEROP_STEPS = $(addprefix interop-of-,top $(sort $(patsubst interop/%/,%,$(dir $(wildcard interop/*/*_test.go)))))
-LONG_STEPS = vulncheck vet-ports unit race-all sim sim-bucket sim-durabilities sim-mirror operations operations-sites mutants mutants-txn \
+LONG_STEPS = vulncheck vet-ports unit race-all sim sim-bucket sim-durabilities sim-mirror sim-damage operations operations-sites mutants mutants-txn \
 	fuzz-short $(INTEROP_STEPS) conformance-short test-tools
 
 test-long: ## the searches and the heavy peers; skips the steps that this commit has passed; options: STEPS='sim mutants' SINCE=commit AGAIN=1
@@ -166,8 +166,8 @@ sim-short: ## simulate the kept plans and fixed seeds
 	$(SIM) -mirror -first 149 -seeds 2 -twice 1
 	$(SIM) -profile volumes -first 3 -seeds 2
 
-sim: ## simulate clusters under faults, with fresh seeds; options: SEEDS=100 FIRST=seed TWICE=n MINUTES=n HOURS=n JOBS=n BUCKET=1 PROFILE=sick BALANCE=1 DELAYS=1 DURABILITIES=1 MIRROR=1 PLAN=file
-	$(SIM) $(BUCKET:%=-bucket) $(PROFILE:%=-profile %) $(BALANCE:%=-balance) $(DELAYS:%=-delays) $(DURABILITIES:%=-durabilities) $(MIRROR:%=-mirror) $(if $(PLAN),-plans '$(PLAN)' -seeds 0 -shrink 0 -v,-seeds $(or $(SEEDS),100)) $(FIRST:%=-first %) $(TWICE:%=-twice %) $(MINUTES:%=-for %m) $(HOURS:%=-hours %) $(JOBS:%=-jobs %)
+sim: ## simulate clusters under faults, with fresh seeds; options: SEEDS=100 FIRST=seed TWICE=n MINUTES=n HOURS=n JOBS=n BUCKET=1 PROFILE=sick BALANCE=1 DELAYS=1 DURABILITIES=1 MIRROR=1 DAMAGE=1 PLAN=file
+	$(SIM) $(BUCKET:%=-bucket) $(PROFILE:%=-profile %) $(BALANCE:%=-balance) $(DELAYS:%=-delays) $(DURABILITIES:%=-durabilities) $(MIRROR:%=-mirror) $(DAMAGE:%=-damage) $(if $(PLAN),-plans '$(PLAN)' -seeds 0 -shrink 0 -v,-seeds $(or $(SEEDS),100)) $(FIRST:%=-first %) $(TWICE:%=-twice %) $(MINUTES:%=-for %m) $(HOURS:%=-hours %) $(JOBS:%=-jobs %)
 
 sim-bucket: ## simulate 30 fresh seeds with a bucket
 	$(SIM) -bucket -seeds 30
@@ -177,6 +177,10 @@ sim-durabilities: ## simulate 30 fresh seeds with transactions over both durabil
 
 sim-mirror: ## simulate 30 fresh seeds with a mirror between two clusters
 	$(SIM) -mirror -seeds 30
+
+sim-damage: ## simulate 80 fresh seeds with damaged files, 20 of them with a bucket
+	$(SIM) -damage -no-lulls -seeds 60
+	$(SIM) -damage -no-lulls -bucket -seeds 20
 
 operations-short: ## run fixed sequences of an operator's actions against one application
 	$(OPERATIONS) -sequences 50

@@ -30,7 +30,7 @@ func (w *world) checkDurable(img *metadata.Image) {
 		if !m.voter {
 			continue
 		}
-		if m.wiped {
+		if m.wiped || m.damaged && w.plan.Damage != nil {
 			return // it may have acknowledged the records before
 		}
 		voters++

@@ -59,11 +59,11 @@ type batchID struct {
 
 // replicaView is what the last inspection saw of a replica.
 type replicaView struct {
-	partition                      *replica.Partition
-	committed                      *committedLog
-	localStart, end, highWatermark int64
-	empty                          bool
-	checked                        [7]int64 // all that checkOffsets depends on
+	partition                             *replica.Partition
+	committed                             *committedLog
+	start, localStart, end, highWatermark int64
+	empty                                 bool
+	checked                               [7]int64 // all that checkOffsets depends on
 	// compared is the offset up to which it equals the committed log, and epoch
 	// that of the last batch below.
 	compared int64
@@ -147,14 +147,15 @@ func (m *machine) checkOffsets(v *replicaView, committed *committedLog) {
 	if m.bucket != nil {
 		m.checkStarts(v, logStart, start)
 	}
-	v.checked = state
+	v.checked, v.start = state, logStart
 	// An empty replica that starts inside a batch of its leader moves back to the
 	// start of that batch: first its start, then its end.
 	m.check("P1", highWatermark <= end || start == end, "%v has the high watermark %d above its end %d", r, highWatermark, end)
 	m.check("P12", kept <= end || start == end, "%v counts offset %d as flushed, and ends at %d", r, kept, end)
 	electable := m.electable(v)
-	// It may have missed a tombstone or a marker.
-	recopied := end < v.highWatermark && isCompacted(v.partition.TopicPartition().Topic) && electable == nil
+	// It may have missed a tombstone or a marker, or have a damaged file.
+	mayLack := isCompacted(v.partition.TopicPartition().Topic) || v.partition.TopicPartition().Topic == workload.UniqueTopic || m.unrepaired != ""
+	recopied := end < v.highWatermark && mayLack && electable == nil
 	if recopied {
 		v.compared, v.epoch = 0, 0
 	}

@@ -127,7 +127,7 @@ func (c *metadataChecker) checkPartition(p described) {
 // elected (KIP-966). Nothing is promised if that one may have lost data.
 func (c *metadataChecker) lastResort(p described, leader int32) {
 	mayLose := p.topic.Name == workload.UncleanTopic && !c.isMirror() || c.catalogLost && p.topic.Name == metadata.TierTopic
-	if last := c.machines[leader-1]; !mayLose && (last.wiped || last.lossy() && !c.plan.Durable()) {
+	if last := c.machines[leader-1]; !mayLose && (last.wiped || (last.lossy() || last.unrepaired != "") && !c.plan.Durable()) {
 		c.reach("beyond-guarantees")
 		c.unpromised = true
 		c.end()

@@ -48,6 +48,9 @@ func (m *machine) checkDeleted(r placed, start int64) {
 	switch topic := r.partition.TopicPartition().Topic; {
 	case workload.KeepsRecords(topic):
 		m.check(invariant, start == 0, "%v starts at %d, though its configs keep all records", r, start)
+	case topic == workload.TrimmedTopic:
+		m.check(invariant, start <= m.load.Trimmed(), "%v starts at %d, and was trimmed only to %d", r, start, m.load.Trimmed())
+		m.check("trimmed-hidden", start >= m.trimmed || m.leaderOf(topic) != m.id, "%v leads from offset %d, and was trimmed to %d", r, start, m.trimmed)
 	case topic == workload.AgingTopic && start > 0 && !m.rebuilt && !m.isMirror():
 		m.reach("records-expired")
 		written, limit := time.UnixMilli(m.aging.timestamps[start-1]), m.aging.givenUp()

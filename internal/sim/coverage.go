@@ -2,6 +2,7 @@ package sim
 
 import (
 	"ottla/internal/sim/plan"
+	"ottla/internal/testkit/damage"
 	"ottla/internal/testkit/workload"
 )
 
@@ -62,6 +63,12 @@ func emptyCoverage(p *plan.Plan) map[string]int {
 	if p.Volume != nil {
 		coverage[latencyCheck] = 0
 		list(coverage, "fault:", plan.RateKinds)
+	}
+	if p.Damage != nil {
+		list(coverage, "", []string{"trimmed-hidden", "false-doubt"})
+		list(coverage, "event:", []string{"victim-leads", "victim-controls", "victim-ended", "repair-reported", "damage-needs-operator"})
+		list(coverage, "operation:", plan.DamageKinds)
+		list(coverage, "damage:", damage.Faults)
 	}
 	if p.Mirror != nil {
 		list(coverage, "", mirrorChecks)

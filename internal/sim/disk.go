@@ -1,16 +1,13 @@
 package sim
 
 import (
-	"fmt"
 	"io"
 	"io/fs"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
 	"ottla/internal/storage/logfile"
-	"ottla/internal/testkit/workload"
 	"ottla/internal/vfs"
 )
 
@@ -93,27 +90,6 @@ func (m *machine) halfSync() {
 		time.Sleep(m.upTo(250 * time.Millisecond))
 	}
 	time.Sleep(m.around(m.plan.SyncLatency / 2))
-}
-
-// damageLog flips a bit in the first segment of a partition.
-func (m *machine) damageLog(seed uint64) error {
-	dir := fmt.Sprintf("%s/%s-%d", dataDir, workload.Topic, seed%workload.Partitions)
-	files, err := m.disk.mem.ReadDir(dir)
-	first := slices.IndexFunc(files, func(f fs.DirEntry) bool { return path.Ext(f.Name()) == ".log" })
-	if first < 0 {
-		return err
-	}
-	name := path.Join(dir, files[first].Name())
-	content, err := vfs.ReadFile(m.disk.mem, name)
-	if err != nil || len(content) == 0 {
-		return err
-	}
-	at := m.rand.IntN(len(content))
-	content[at] ^= 1 << m.rand.IntN(8)
-	m.logf("byte %d of %d of %s on %s changes", at, len(content), name, m.name)
-	m.reach("log-damaged")
-	m.damaged = true
-	return vfs.WriteFileAtomic(m.disk.mem, name, content, 0o644)
 }
 
 // mounted is the disk as one process sees it.

@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"ottla/internal/metadata"
 	"ottla/internal/sim/plan"
+	"ottla/internal/testkit/damage"
 	"ottla/internal/testkit/workload"
 	"ottla/internal/vfs"
 	"ottla/internal/xsync"
@@ -120,6 +122,9 @@ func (w *world) inject(f plan.Fault) (heal func()) {
 	end := begin(m, f)
 	if end == nil {
 		return func() {}
+	}
+	if end := time.Now().Add(f.For); f.Kind != plan.Lull && end.After(m.disturbedTo) {
+		m.disturbedTo = end
 	}
 	w.logf("FAULT %s of %s for %v", f.Kind, m.name, f.For)
 	w.result.Coverage["fault:"+string(f.Kind)]++
@@ -266,12 +271,19 @@ func (m *machine) flipBit(f plan.Fault) func() {
 	m.stop()
 	release := m.keepDown()
 	return func() {
-		if p.stoppedCleanly {
-			if err := m.damageLog(f.Seed); err != nil {
-				m.logf("no bit was flipped: %v", err)
-			}
+		defer release()
+		if !p.stoppedCleanly {
+			return
 		}
-		release()
+		files, folder := m.readFiles(m.disk.mem), fmt.Sprintf("%s/%s-%d", dataDir, workload.Topic, f.Seed%workload.Partitions)
+		segments := slices.DeleteFunc(files.ByKind()["partition/N.log"], func(name string) bool { return path.Dir(name) != folder })
+		if len(segments) == 0 {
+			return
+		}
+		if change, ok := files.Draw(m.rand, damage.Flip, segments[0], nil); ok {
+			m.reach("log-damaged")
+			m.apply(change)
+		}
 	}
 }
 

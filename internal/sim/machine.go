@@ -31,6 +31,8 @@ type machine struct {
 	disk              disk
 	wiped, damaged    bool          // at any time of the run
 	restored, removed bool          // by the operator
+	unrepaired        string        // the damage that it must repair now
+	disturbedTo       time.Time     // the end of its last fault
 	superseded        bool          // it has the disk of a voter from before a recovery
 	skew              time.Duration // of the wall clock
 	raftOdds          int           // one of so many raft messages is lost, one doubled, one overtaken; 0 none
@@ -200,6 +202,11 @@ func (m *machine) exited(p *process, err error) {
 		m.superseded = false
 		m.replaceDisk()
 	case m.restored && errors.Is(err, raft.ErrOutdated):
+	case m.needsOperator(err):
+		m.reach("damage-needs-operator")
+		m.replaceDisk()
+	case m.unrepaired != "": // a repair may need a restart. Endless restarts miss the time for the repair
+		m.reach("victim-ended")
 	case p.hadDiskFault:
 		m.reach("node-gave-up")
 	default:

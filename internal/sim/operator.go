@@ -25,6 +25,11 @@ var operations = map[plan.Kind]func(*machine, plan.Operation){
 	plan.AddNode:      func(m *machine, _ plan.Operation) { m.addPeer() },
 	plan.ReplaceNode:  (*machine).replace,
 	plan.Recover:      (*machine).recoverQuorum,
+
+	plan.DamageStopped:   (*machine).damageFiles,
+	plan.DamageKilled:    (*machine).damageFiles,
+	plan.DamagePowerless: (*machine).damageFiles,
+	plan.DamageLast:      (*machine).damageFiles,
 }
 
 // operate does the operations of the plan. They are over when any node may fail again.

@@ -2,7 +2,7 @@
 // One plan always gives the same run. docs/development/simulation.md describes its use.
 //
 // Start reading at Run. machine.go starts and kills nodes, disk.go is their disk and volume.go its queue,
-// faults.go and network.go inject the faults, operator.go does maintenance.
+// faults.go and network.go inject the faults, operator.go does maintenance, damage.go damages files.
 // bucket.go is the object store, from which disaster.go restores a cluster. mirror.go runs a second
 // cluster. The files check_*.go check the invariants inside the nodes. Package history checks what the clients saw.
 package sim
@@ -85,6 +85,8 @@ type world struct {
 	steady      *steadyLoad // nil without volumes
 	bucket      *bucket     // nil without one
 	catalogLost bool
+	// trimmed is a start that all replicas of workload.TrimmedTopic had before the last damage.
+	trimmed int64
 	// calm is set when the faults have ended, uncleanSettled when the topic with unclean
 	// elections has all replicas in sync after the last record.
 	calm, uncleanSettled bool
@@ -304,6 +306,11 @@ func (w *world) trace(place string) {
 func (w *world) fail(name, format string, args ...any) {
 	if w.result.Violated == "" {
 		w.result.Violated, w.result.Detail = name, fmt.Sprintf(format, args...)
+		for _, m := range w.machines {
+			if m.unrepaired != "" {
+				w.result.Detail += fmt.Sprintf(" (on %s: %s)", m.name, m.unrepaired)
+			}
+		}
 		w.logf("VIOLATED %s: %s", name, w.result.Detail)
 		w.end()
 	}
@@ -322,15 +329,25 @@ type logWriter struct {
 	source string
 }
 
+// machine returns the source of a node's log.
+func (l logWriter) machine() *machine {
+	return l.world.machines[slices.IndexFunc(l.world.machines, func(m *machine) bool { return m.name == l.source })]
+}
+
 func (l logWriter) Write(line []byte) (int, error) {
 	_, err := fmt.Fprintf(l.world.Log, "%9.4f %s %s", time.Since(l.world.began).Seconds(), l.source, line)
 	if l.source != "sim" && bytes.Contains(line, []byte("a hanging transaction")) {
 		l.world.fail("hanging-transaction", "%s: %s", l.source, line) // the node ends it, which would hide its cause
 	}
 	if bytes.Contains(line, []byte("runs on an older copy")) {
-		m := l.world.machines[slices.IndexFunc(l.world.machines, func(m *machine) bool { return m.name == l.source })]
+		m := l.machine()
 		m.reach("older-copy-noticed")
-		m.check("M2", m.restored, "%s takes its own folder for a copy", m.name)
+		m.check("M2", m.restored || m.damaged, "%s takes its own folder for a copy", m.name)
+	}
+	if bytes.Contains(line, []byte("found a damaged file")) {
+		m := l.machine()
+		m.reach("repair-reported")
+		m.check("false-doubt", m.damaged || m.wiped || m.catalogLost, "%s has no damaged file: %s", m.name, bytes.TrimSpace(line))
 	}
 	if bytes.Contains(line, []byte("the balancer moves a partition")) {
 		gone := bytes.Contains(line, []byte(placement.BrokerGone))

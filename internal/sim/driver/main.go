@@ -49,6 +49,7 @@ type driver struct {
 	delays        bool
 	durabilities  bool
 	mirror        bool
+	damage        bool
 	noLulls       bool
 	mutants       bool
 	txnMutants    bool
@@ -69,6 +70,7 @@ func main() {
 	flag.BoolVar(&d.delays, "delays", false, "add delayed records to the plan of each seed, not to one of four")
 	flag.BoolVar(&d.durabilities, "durabilities", false, "add transactions over both durabilities, and power losses, to the plan of each seed")
 	flag.BoolVar(&d.mirror, "mirror", false, "add a second cluster that mirrors the first to the plan of each seed")
+	flag.BoolVar(&d.damage, "damage", false, "damage the files of one node after the other in the plan of each seed")
 	flag.BoolVar(&d.noLulls, "no-lulls", false, "skip the seeds whose plan has a lull")
 	flag.StringVar(&d.mutant, "mutant", "", "enable this mutant")
 	flag.BoolVar(&d.mutants, "mutants", false, "search a failing seed for each mutant, or for that of -mutant")
@@ -109,6 +111,9 @@ func (d *driver) main() error {
 	}
 	if d.durabilities && (d.bucket || d.mirror || d.profile != "") {
 		return errors.New("-durabilities has faults of its own: leave out -bucket, -mirror and -profile")
+	}
+	if d.damage && (d.durabilities || d.mirror || d.profile != "") {
+		return errors.New("-damage needs a mixed plan of one cluster: leave out -durabilities, -mirror and -profile")
 	}
 	if d.worker == "" {
 		d.worker = filepath.Join(workDir, "worker")
@@ -184,7 +189,7 @@ func (d *driver) work(kept []plan.Plan) iter.Seq[plan.Plan] {
 // draw returns the plan of a seed. A bucket brings faults that only a mixed plan allows, and
 // mutantPlans adapt mixed ones.
 func (d *driver) draw(seed uint64) plan.Plan {
-	p := plan.Draw(seed)
+	p, damage := plan.Draw(seed), d.damage || strings.HasPrefix(d.mutant, "damage-")
 	switch {
 	case d.bucket || strings.HasPrefix(d.mutant, "bucket-"):
 		p.DrawBucket()
@@ -192,8 +197,11 @@ func (d *driver) draw(seed uint64) plan.Plan {
 		p.DrawMirror()
 	case d.durabilities || strings.HasPrefix(d.mutant, "durabilities-"):
 		p.DrawDurabilities()
-	case d.mutant == "" && !d.delays || d.profile != "":
+	case d.mutant == "" && !d.delays && !damage || d.profile != "":
 		p.DrawProfile(cmp.Or(d.profile, plan.ProfileOf(seed)))
+	}
+	if damage {
+		p.DrawDamage()
 	}
 	if d.balance || d.mutant == "" && p.Volume == nil && plan.Balances(seed) {
 		p.DrawBalance()

@@ -48,6 +48,8 @@ type Plan struct {
 	Bucket *Bucket `json:",omitempty"`
 	// Mirror is nil without a second cluster.
 	Mirror *Mirror `json:",omitempty"`
+	// Damage is nil unless the operations damage files.
+	Damage *Damage `json:",omitempty"`
 	// Mutant is the name of a known bug to switch on.
 	Mutant string `json:",omitempty"`
 }

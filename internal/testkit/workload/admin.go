@@ -51,6 +51,9 @@ func (c *client) createTopics(ctx context.Context) error {
 	if err := c.prepareKeyWorkers(ctx); err != nil {
 		return err
 	}
+	if err := c.createKeptTopics(ctx); err != nil {
+		return err
+	}
 	for _, t := range []struct {
 		name       string
 		partitions int32

@@ -18,7 +18,7 @@ const ErasedTopic = "erased"
 
 // KeepsRecords tells whether the partitions of a topic must always start at offset 0.
 func KeepsRecords(topic string) bool {
-	return topic == Topic || topic == copiesTopic || topic == CompactedTopic || topic == ErasedTopic
+	return topic == Topic || topic == copiesTopic || topic == CompactedTopic || topic == ErasedTopic || topic == UniqueTopic
 }
 
 // Consumes tells whether a group commits only offsets that it has read.

@@ -106,3 +106,29 @@ func (c *client) removeVoter(ctx context.Context, node int32) error {
 	}
 	return kerr.ErrorForCode(quorum.ErrorCode)
 }
+
+// Prefer makes a broker the preferred leader of each partition with three replicas that it has, and
+// asks for the elections.
+func (w *Workload) Prefer(ctx context.Context, broker int32) error {
+	c := w.newClient("operator", -1)
+	if err := c.connect(ctx); err != nil {
+		return err
+	}
+	defer c.kafka.Close()
+	topics, err := c.admin().ListTopicsWithInternal(ctx)
+	if err != nil {
+		return err
+	}
+	var orders kadm.AlterPartitionAssignmentsReq
+	topics.EachPartition(func(p kadm.PartitionDetail) {
+		if i := slices.Index(p.Replicas, broker); i > 0 && len(p.Replicas) == 3 {
+			p.Replicas[0], p.Replicas[i] = broker, p.Replicas[0]
+			orders.Assign(p.Topic, p.Partition, p.Replicas)
+		}
+	})
+	if _, err = c.admin().AlterPartitionAssignments(ctx, orders); err != nil {
+		return err
+	}
+	_, err = c.admin().ElectLeaders(ctx, kadm.ElectPreferredReplica, nil)
+	return err
+}

@@ -3,7 +3,7 @@
 // it.
 //
 // A test calls Start, injects its faults, heals them, and calls AwaitProgress and
-// Finish. The kinds of clients are in produce.go, consume.go, compact.go, mix.go, admin.go, delay.go, key_order.go and bucket.go.
+// Finish. The kinds of clients are in produce.go, consume.go, compact.go, mix.go, admin.go, delay.go, key_order.go, keep.go and bucket.go.
 package workload
 
 import (
@@ -64,6 +64,7 @@ var kinds = map[string]func(*client, context.Context) error{
 	Mixer:             (*client).mix,
 	UncleanMixer:      (*client).mix,
 	Delayer:           (*client).sendDelayed,
+	Keeper:            (*client).keep,
 	KeyWorker:         (*client).workOnKeys,
 	durabilityChanger: (*client).changeDurability,
 }
@@ -74,9 +75,9 @@ const (
 )
 
 // Kinds returns the names of all kinds of clients, but for those that let nodes lose
-// committed records, the Configurer, the Delayer, the KeyWorker, and those for a cluster with a bucket.
+// committed records, the Configurer, the Delayer, the KeyWorker, the Keeper, and those for a cluster with a bucket.
 func Kinds() []string {
-	special := []string{uncleanProducer, durabilityChanger, Mixer, UncleanMixer, Configurer, Delayer, KeyWorker, "rereader", "eraser", "tierer"}
+	special := []string{uncleanProducer, durabilityChanger, Mixer, UncleanMixer, Configurer, Delayer, KeyWorker, Keeper, "rereader", "eraser", "tierer"}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(kind string) bool { return slices.Contains(special, kind) })
 }
 
@@ -136,6 +137,7 @@ type Workload struct {
 	stop    context.CancelFunc
 	running sync.WaitGroup
 	slowTo  atomic.Int64 // the end of SlowDown, in Unix ns
+	trimmed atomic.Int64
 	order   keyOrder
 }
 
