@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"ottla/internal/controller"
 	"ottla/internal/datadir"
 	"ottla/internal/metadata"
 )
@@ -33,12 +34,14 @@ func (n *Node) replicated() bool {
 	return othersHaveAll(img, n.static.NodeID)
 }
 
-// othersHaveAll tells whether each partition of a broker has another replica in the ISR or the ELR.
+// othersHaveAll tells whether each partition of a broker has another replica in the ISR or the ELR,
+// and would be elected by the length of its log. Otherwise the broker may lead without its last records.
 func othersHaveAll(img *metadata.Image, broker int32) bool {
 	other := func(id int32) bool { return id != broker }
 	for t := range img.Topics() {
 		for p := range t.Partitions() {
-			if slices.Contains(p.Replicas, broker) && !slices.ContainsFunc(p.ISR, other) && !slices.ContainsFunc(p.ELR, other) {
+			complete := slices.ContainsFunc(p.ISR, other) || slices.ContainsFunc(p.ELR, other)
+			if slices.Contains(p.Replicas, broker) && (!complete || !controller.ComparesLogs(img, p.Replicas)) {
 				return false
 			}
 		}
