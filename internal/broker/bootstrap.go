@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -107,7 +106,8 @@ func (n *Node) bootstrap(ctx context.Context) (err error) {
 	return logfile.WriteMetaProperties(fsys, dir, withDirectoryID(meta, id))
 }
 
-// joiningID returns the directory id of joiningFile, or a new one. It is durable.
+// joiningID returns the directory id of joiningFile, or a new one. It is durable. The file needs no
+// checksum: any id that has never voted will do, and a voter that was founded with another is replaced.
 func (n *Node) joiningID() (metadata.UUID, error) {
 	file := filepath.Join(n.static.MetadataLogDir, joiningFile)
 	id := datadir.NewUUID(n.env.random("directory id"))
@@ -115,8 +115,10 @@ func (n *Node) joiningID() (metadata.UUID, error) {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return id, err
-	case copy(id[:], content) != len(id):
-		return id, fmt.Errorf("%s is damaged: remove it", file)
+	case len(content) == len(id):
+		copy(id[:], content)
+	default:
+		n.repairs.Note(file, "it does not hold a directory id; the node takes a new one")
 	}
 	return id, vfs.WriteFileAtomic(n.env.FS, file, id[:], 0o644)
 }

@@ -26,6 +26,7 @@ func CheckStart(ctx context.Context, cfg *config.Broker, env Env) error {
 	data, err := datadir.CheckStart(ctx, env.FS, n.codecs, cfg, datadir.MayRun)
 	errs := []error{unusable, err, n.checkAccess()}
 	if data != nil {
+		errs = append(errs, n.loadExpiry(ctx))
 		n.warnOfNewDirs(data.Dirs)
 		if data.Damage != nil {
 			n.env.Log.Warn("the metadata is damaged, so a start would fetch it again from the other voters", "damage", data.Damage)

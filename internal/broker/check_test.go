@@ -161,7 +161,8 @@ func TestServedFolderIsServedAgain(t *testing.T) {
 			if !strings.Contains(state, `"leaderId":1,`) {
 				t.Errorf("Kafka would campaign in the epoch that this node led: %s", state)
 			}
-			replacing(quorumStatePath, strings.Replace(state, `"leaderId":1,`, `"leaderId":-1,`, 1))(w) // as earlier releases wrote it
+			_, afterLeader, _ := strings.Cut(state, `"leaderId":1,`)
+			replacing(quorumStatePath, `{"leaderId":-1,`+afterLeader)(w) // as earlier releases wrote it
 			tierOrders(w)
 			recording(&metadata.FeatureLevelRecord{Name: "new.version", FeatureLevel: 1})(w)
 			for range 2 {

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ottla/internal/raft"
+	"ottla/internal/datadir"
 	"ottla/internal/record"
 	"ottla/internal/storage/inspect"
 	"ottla/internal/vfs"
@@ -137,7 +137,7 @@ func (w *world) sound() {
 	codecs := record.NewCodecs()
 	problems, err := inspect.Verify("/data", inspect.VerifyOptions{FS: w.mem, Codecs: codecs})
 	w.must(err)
-	more, err := raft.Verify(w.mem, "/data", codecs)
+	more, err := datadir.Verify(w.mem, "/data", codecs)
 	w.must(err)
 	for _, p := range append(problems, more...) {
 		w.Errorf("verify: %s", p)

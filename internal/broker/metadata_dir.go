@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -39,4 +40,24 @@ func (n *Node) openSeparateDir(path string) (id metadata.UUID, err error) {
 		err = logfile.WriteMetaProperties(n.env.FS, path, meta)
 	}
 	return meta.DirectoryID, err
+}
+
+// renewMeta repairs meta.properties and its copy in each dir. The node can run without that, for example on a full disk.
+func (n *Node) renewMeta(context.Context) error {
+	for _, dir := range datadir.Paths(n.static) {
+		if _, err := logfile.ReadMetaProperties(n.env.FS, dir); err != nil {
+			continue // the dir is new or offline
+		}
+		lock, err := storage.LockDir(n.env.FS, dir)
+		if err != nil {
+			continue // openStorage reports it
+		}
+		if damage := logfile.MetaDamage(n.env.FS, dir); damage != nil {
+			n.repairs.Note(damage.File, damage.Reason+"; it is written again from its intact copy")
+		}
+		if err := errors.Join(logfile.RenewMeta(n.env.FS, dir), lock.Close()); err != nil {
+			n.env.Log.Warn("meta.properties and its copy cannot be written", "dir", dir, "error", err)
+		}
+	}
+	return nil
 }

@@ -41,6 +41,7 @@ func TestRefusedStartSucceedsAsAdvised(t *testing.T) {
 				_, err := w.tryStart(append(slices.Clone(right), c.wrong)...)
 				wantErrorWith(t, err, c.advice)
 			} else {
+				w.must(w.mem.Remove(metaCopyPath))
 				w.must(w.mem.Rename(c.moved, "/away"))
 				w.wantRefusal(c.advice, right...)
 				w.must(w.mem.Rename("/away", c.moved))
@@ -76,7 +77,7 @@ func TestUnsupportedFlushMethodIsRemoved(t *testing.T) {
 	})
 }
 
-func TestDamagedJoiningFileIsRemoved(t *testing.T) {
+func TestDamagedJoiningFileIsReplaced(t *testing.T) {
 	t.Parallel()
 	inCluster(t, func(_ *testing.T, c *cluster) {
 		const file = "/data/" + joiningFile
@@ -85,8 +86,6 @@ func TestDamagedJoiningFileIsRemoved(t *testing.T) {
 		w := c.world(1)
 		w.must(w.mem.MkdirAll("/data", 0o755))
 		w.must(vfs.WriteFileAtomic(w.mem, file, []byte("short"), 0o644))
-		c.wantRefused(1, file+" is damaged: remove it")
-		w.must(w.mem.Remove(file))
 		c.start(1)
 		c.awaitQuorum(1, "[1 2 3] []")
 	})

@@ -109,7 +109,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	}
 	for _, step := range []func(context.Context) error{
 		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, watchFiles, n.checkData,
-		n.replaceDamagedMetadata, n.adopt, n.moveBootstrap, n.bootstrap,
+		n.replaceDamagedMetadata, n.adopt, n.moveBootstrap, n.bootstrap, n.renewMeta,
 		n.openStorage, n.loadExpiry, n.openQuorum, n.verifyFirst, n.openServices, n.openBalancer, n.startQuorum,
 		n.register, n.lossReported, n.registerController, n.catchUp, n.planJoin, secure, n.reportLost, n.unfence,
 	} {

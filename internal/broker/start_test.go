@@ -211,19 +211,20 @@ func TestRefusals(t *testing.T) {
 		},
 		{"a damaged meta.properties", func(w *world) {
 			w.close(w.start())
+			w.must(w.mem.Remove(metaCopyPath))
 			w.must(vfs.WriteFileAtomic(w.mem, "/data/meta.properties", []byte("version=1\nnode.id=x\n"), 0o644))
 		}, nil, []string{"meta.properties"}},
 		{"a full folder without meta.properties", func(w *world) {
 			w.fill()
-			w.must(w.mem.Remove("/data/meta.properties"))
+			w.loseMeta("/data")
 		}, nil, []string{"/data", "__cluster_metadata-0", "meta.properties is missing", "Put the file back"}},
 		{"one full dir of two without meta.properties", func(w *world) {
 			w.fill("log.dirs=/data,/more")
-			w.must(w.mem.Remove("/more/meta.properties"))
+			w.loseMeta("/more")
 		}, []string{"log.dirs=/data,/more"}, []string{"/more", "meta.properties is missing", "node.id=1", "cluster.id=", "as in /data"}},
 		{"the first of two dirs without meta.properties", func(w *world) {
 			w.fill("log.dirs=/data,/more")
-			w.must(w.mem.Remove("/data/meta.properties"))
+			w.loseMeta("/data")
 		}, []string{"log.dirs=/data,/more"}, []string{"/data", "meta.properties is missing", "as in /more"}},
 		{"no metadata log", func(w *world) {
 			w.fill()

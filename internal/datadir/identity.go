@@ -139,7 +139,7 @@ func CheckDirs(dirs []Dir, node int32, cluster, metadataDir string) error {
 		var corrupt *logfile.CorruptError
 		switch {
 		case errors.As(d.Err, &corrupt):
-			return fmt.Errorf("log dir %s: %w", d.Path, d.Err)
+			return fmt.Errorf("log dir %s: %w, and there is no usable %s. %s", d.Path, d.Err, logfile.MetaCopyFile, metaRemedy(node, metadataDir))
 		case d.Restoring:
 			return fmt.Errorf("log dir %s is only partly restored: run 'ottla restore' again to finish it", d.Path)
 		case d.Meta == nil:
@@ -162,6 +162,13 @@ func CheckDirs(dirs []Dir, node int32, cluster, metadataDir string) error {
 		return err
 	}
 	return checkMetadataLog(dirs, metadataDir)
+}
+
+// metaRemedy is for a meta.properties that cannot be read. A dir without a directory.id gets a new one,
+// with which a sole voter could not vote.
+func metaRemedy(node int32, metadataDir string) string {
+	return fmt.Sprintf("Put the file back from a backup, or replace it by the lines version=1, node.id=%d and cluster.id as in the other log dirs of the cluster. "+
+		"In the metadata log dir of a single node, add directory.id with the value of votedDirectoryId in %s", node, filepath.Join(metadataDir, raft.TopicPartition, "quorum-state"))
 }
 
 // checkIdentified rejects a dir that has data but no meta.properties.

@@ -10,6 +10,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/record"
 	"ottla/internal/storage/inspect"
+	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 )
 
@@ -17,18 +18,19 @@ import (
 // Kafka's, and changes nothing. It checks that quorum-state is readable, every
 // snapshot is intact, the batches follow each other, no batch has an epoch
 // beyond that of quorum-state, every record is a metadata record, and the log
-// reaches back to the oldest snapshot that is needed. dir is the metadata log
-// dir; a dir without the folder is valid. It does not repeat the checks of
+// reaches back to the oldest snapshot that is needed. Then it does the checks of a start,
+// and those of ProgressFile. dir is the metadata log
+// dir; a dir that never had the folder is valid. It does not repeat the checks of
 // inspect.Verify (CRC, indexes). The returned error is one of the file system.
 func Verify(fsys vfs.FS, dir string, codecs *record.Codecs) ([]inspect.Problem, error) {
 	v := &verifier{fs: fsys, folder: filepath.Join(dir, TopicPartition), codecs: codecs}
-	if _, err := fsys.Stat(v.folder); err != nil {
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil, nil
-		}
+	steps := []func() error{v.quorumState, v.snapshots, v.log, v.start, v.progress}
+	if _, err := fsys.Stat(v.folder); errors.Is(err, fs.ErrNotExist) {
+		steps = []func() error{v.start, v.progress}
+	} else if err != nil {
 		return nil, err
 	}
-	for _, step := range []func() error{v.quorumState, v.snapshots, v.log} {
+	for _, step := range steps {
 		if err := v.found(step()); err != nil {
 			return v.problems, err
 		}
@@ -61,6 +63,28 @@ func (v *verifier) quorumState() error {
 	if err == nil && q.found {
 		v.maxEpoch = q.epoch
 	}
+	return err
+}
+
+// start finds what only a comparison of the files shows. It would repeat an earlier problem.
+func (v *verifier) start() error {
+	dir := filepath.Dir(v.folder)
+	meta, err := logfile.ReadMetaProperties(v.fs, dir)
+	if err != nil || len(v.problems) > 0 {
+		return nil // inspect.Verify reports the error
+	}
+	self := ReplicaKey{meta.NodeID, meta.DirectoryID}
+	if err = Survey(v.fs, dir, self, v.codecs).Err; isCorrupt(err) && readOwnProgress(v.fs, dir, self) != (ownProgress{}) {
+		return err
+	}
+	if broker, _ := SurveyBroker(v.fs, dir, self, v.codecs); isCorrupt(broker.Err) { // the folder does not tell the node's roles
+		return broker.Err
+	}
+	return nil
+}
+
+func (v *verifier) progress() error {
+	_, err := readProgress(v.fs, filepath.Dir(v.folder))
 	return err
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/cli"
 	"ottla/internal/client"
+	"ottla/internal/datadir"
 	"ottla/internal/raft"
 	"ottla/internal/record"
 	"ottla/internal/storage/inspect"
@@ -125,6 +126,6 @@ func verifyDir(fsys vfs.FS, codecs *record.Codecs, dir string, f *verifyFlags) (
 	if filepath.Base(dir) == raft.TopicPartition {
 		dir = filepath.Dir(filepath.Clean(dir))
 	}
-	more, err := raft.Verify(fsys, dir, codecs)
+	more, err := datadir.Verify(fsys, dir, codecs)
 	return append(problems, more...), err
 }

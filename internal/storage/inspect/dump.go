@@ -327,7 +327,7 @@ func (d *dumper) small(base string) error {
 	add := func(kind string, fields ...DumpField) { lines = append(lines, DumpLine{kind, -1, fields}) }
 	var parse func(data []byte) error
 	switch {
-	case base == logfile.MetaPropertiesFile:
+	case base == logfile.MetaPropertiesFile, base == logfile.MetaCopyFile:
 		parse = func(data []byte) error {
 			p, err := logfile.DecodeMetaProperties(data)
 			add("meta.properties", DumpField{"cluster.id", p.ClusterID}, DumpField{"node.id", p.NodeID}, DumpField{"directory.id", logfile.FormatID(p.DirectoryID)})

@@ -37,25 +37,20 @@ const (
 	incompleteMetaVersion = "1001"
 )
 
-// ReadMetaProperties reads meta.properties of a dir. It returns fs.ErrNotExist if there is
-// no such file.
+// ReadMetaProperties reads meta.properties of a dir, or its copy if it is damaged or missing. It returns
+// fs.ErrNotExist if there is neither.
 func ReadMetaProperties(fsys vfs.FS, dir string) (MetaProperties, error) {
-	name := filepath.Join(dir, MetaPropertiesFile)
-	data, err := vfs.ReadFile(fsys, name)
+	data, _, err := readMeta(fsys, dir)
 	if err != nil {
 		return MetaProperties{}, err
 	}
-	p, err := DecodeMetaProperties(data)
-	if err != nil {
-		return MetaProperties{}, &CorruptError{File: name, Segment: -1, Offset: -1, Reason: err.Error()}
-	}
-	return p, nil
+	return DecodeMetaProperties(data)
 }
 
-// WriteMetaProperties writes meta.properties, durably.
+// WriteMetaProperties writes meta.properties and its copy, durably.
 func WriteMetaProperties(fsys vfs.FS, dir string, p MetaProperties) error {
 	vfs.SyncParents(fsys, dir) // an earlier start may have made the dir and ended before it was durable
-	return vfs.WriteFileAtomic(fsys, filepath.Join(dir, MetaPropertiesFile), encodeMetaProperties(p), 0o644)
+	return writeMeta(fsys, dir, withMetaChecksum(encodeMetaProperties(p)))
 }
 
 func encodeMetaProperties(p MetaProperties) []byte {
@@ -72,6 +67,9 @@ func encodeMetaProperties(p MetaProperties) []byte {
 
 // DecodeMetaProperties parses meta.properties.
 func DecodeMetaProperties(data []byte) (MetaProperties, error) {
+	if err := checkMetaChecksum(data); err != nil {
+		return MetaProperties{}, err
+	}
 	values := properties(string(data))
 	if version := values["version"]; version != metaVersion && version != incompleteMetaVersion {
 		return MetaProperties{}, fmt.Errorf("version %q is unknown; only 1 and 1001 are supported", version)
