@@ -67,7 +67,7 @@ func TestCrashesRaiseNoDoubt(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *cluster) {
 		for i := range 12 {
 			c.place(fmt.Sprint("t", i), 1, 2, 3)
-			time.Sleep(time.Duration(i) * 170 * time.Millisecond)
+			elapse(time.Duration(i) * 170 * time.Millisecond)
 			ids := [][]int32{{c.active()}, {1, 2, 3}, c.others(c.active())}[i%3]
 			if i%2 == 0 {
 				c.kill(ids...)

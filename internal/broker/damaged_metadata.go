@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"ottla/internal/datadir"
+	"ottla/internal/metadata"
 	"ottla/internal/raft"
 	"ottla/internal/storage"
 	"ottla/internal/storage/logfile"
@@ -87,6 +88,18 @@ func (n *Node) moveMetadata(to string) error {
 		return err
 	}
 	return n.env.FS.SyncDir(dir)
+}
+
+// readBootstrap does without a damaged file of the cluster's first records once they are in the log.
+// The expiry file proves that, because a node writes it after it has caught up with the metadata.
+func (n *Node) readBootstrap() ([]metadata.Message, error) {
+	records, err := raft.ReadBootstrap(n.env.FS, n.static.MetadataLogDir, n.codecs)
+	damage, damaged := errors.AsType[*raft.CorruptError](err)
+	if _, statErr := n.env.FS.Stat(n.expiryPath()); !damaged || statErr != nil {
+		return records, err
+	}
+	n.repairs.Note(damage.File, damage.Reason+"; only the first start of a cluster needs the file, so it gets the suffix .damaged")
+	return nil, n.env.FS.Rename(damage.File, damage.File+".damaged")
 }
 
 // loadProgress gives the transport what this node has noted of the other voters.

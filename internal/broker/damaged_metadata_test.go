@@ -175,10 +175,11 @@ func TestTwoDamagedVotersWaitForARecovery(t *testing.T) {
 }
 
 func TestStaticVoterWithDamagedMetadataVotesAgain(t *testing.T) {
-	for _, file := range []string{quorumStatePath, metadataSegment, firstCheckpoint} {
+	for _, file := range []string{quorumStatePath, metadataSegment, firstCheckpoint, bootstrapCheckpoint} {
 		for _, fault := range []string{"flipped", "deleted"} {
 			t.Run(filepath.Base(file)+fault, func(t *testing.T) {
 				onStaticVoters(t, 30, func(_ *testing.T, k *kafkaQuorum) {
+					elapse(time.Second)
 					k.stop(3)
 					k.world(3).damageFile(file, fault, nil)
 					k.start(3)
@@ -256,4 +257,22 @@ func TestSingleNodeWithDamagedMetadata(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The new directory id of the voter must not cost the records that only its broker has.
+func TestLastReplicaInSyncSurvivesDamagedMetadata(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(_ *testing.T, c *cluster) {
+		c.own[4] = brokerOnly
+		c.start(4)
+		c.place("t", 1, 4)
+		c.stop(4)
+		c.connect(1).mustProduce("t", 0, "only on 1")
+		c.stop(1)
+		c.world(1).damageFile(quorumStatePath, "emptied", nil)
+		c.start(4)
+		c.start(1)
+		c.awaitWhole()
+		c.awaitValues("t", "[only on 1]")
+	}, "min.insync.replicas=1")
 }

@@ -182,7 +182,7 @@ func (n *Node) openStorage(ctx context.Context) (err error) {
 		return err
 	}
 	n.clusterID, n.formerDirs = cmp.Or(n.clusterID, newClusterID(n.env)), formerDirs(dirs)
-	if n.bootstrapRecords, err = raft.ReadBootstrap(n.env.FS, n.static.MetadataLogDir, n.codecs); err != nil {
+	if n.bootstrapRecords, err = n.readBootstrap(); err != nil {
 		return err
 	}
 	defaults, err := n.static.Topic(nil)

@@ -51,7 +51,8 @@ func openStore(o *Options, open func(storage.LogOptions) (segmentLog, error)) (*
 	if err := s.fs.MkdirAll(s.folder, 0o700); err != nil { // it has SCRAM keys and passwords
 		return nil, nil, err
 	}
-	if err := s.fs.SyncDir(o.Dir); err != nil {
+	// After a kill the newest vote or snapshot may have its name only in the page cache.
+	if err := errors.Join(s.fs.SyncDir(o.Dir), s.fs.SyncDir(s.folder)); err != nil {
 		return nil, nil, err
 	}
 	l := &loading{store: s, options: o, self: ReplicaKey{o.NodeID, o.DirectoryID}}

@@ -27,11 +27,11 @@ var ErrOutdated = errors.New("the metadata folder is older than what this node h
 // Rejected: recognizing a copy by its inodes. A volume snapshot keeps them, and a
 // harmless move to a new disk does not.
 type progress struct {
-	Epoch int32 `json:"epoch"`
+	Epoch int32 `json:"epoch,omitempty"`
 	// Acked is the last index that it acknowledged in Epoch. A later leader may replace it.
-	Acked uint64 `json:"acked"`
+	Acked uint64 `json:"acked,omitempty"`
 	// Applied is a committed index, which no leader replaces.
-	Applied uint64 `json:"applied"`
+	Applied uint64 `json:"applied,omitempty"`
 	// OtherDisk says that Applied was seen of this node with another directory id. That
 	// concerns only a voter: the log of a later voter is longer than that of the one it replaced.
 	OtherDisk bool `json:"otherDisk,omitempty"`

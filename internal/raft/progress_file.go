@@ -40,7 +40,7 @@ type progressEntry struct {
 // It is saved in the background, so it may be up to holdTime behind after a crash. It stays true while
 // Kafka or an earlier release runs on the folder: it has offsets instead of indexes, and never decreases.
 type ownProgress struct {
-	Epoch int32 `json:"epoch"`
+	Epoch int32 `json:"leaderEpoch"`
 	// End is the offset after the last batch of Epoch, or 0. Only the leader of a later epoch may remove that batch.
 	End int64 `json:"end"`
 	// Committed is the offset after a committed batch, which no leader removes.
