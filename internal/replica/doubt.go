@@ -140,12 +140,9 @@ func (p *Partition) dropEnd(offset int64) {
 	kept, err := log.KeepEnd(offset)
 	p.options.Log.Warn("truncating the end of a log that is damaged or missing", "topic", p.tp.Topic, "partition", p.tp.Partition,
 		"offset", offset, "kept", describeKept(kept, err))
-	if err := log.TruncateTo(offset); err != nil {
+	if err := p.truncateTo(offset); err != nil {
 		p.fail(fmt.Errorf("%w: truncating %s-%d: %w", storage.ErrStorage, p.tp.Topic, p.tp.Partition, err))
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.hw.Store(log.HighWatermark())
 }
 
 // describeKept puts the results of storage.Log.KeepEnd into words.

@@ -193,8 +193,22 @@ func (f *Follower) Truncate(leader EpochEnd) error {
 			p.options.cuts.note(p.tp.Topic, fmt.Sprintf("offsets %d to %d of %s-%d, which the leader %d lacks; kept: %s",
 				to, hw-1, p.tp.Topic, p.tp.Partition, f.Leader, kept))
 		}
-		return log.TruncateTo(to)
+		return p.truncateTo(to)
 	})
+}
+
+// truncateTo truncates the log, possibly below the high watermark. It lowers that first, because the log
+// is shorter long before the truncation is durable. Nothing else may write the log.
+func (p *Partition) truncateTo(offset int64) error {
+	lower := func(to int64) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.hw.Store(min(p.hw.Load(), to))
+	}
+	lower(offset)
+	err := p.Log().TruncateTo(offset)
+	lower(p.Log().HighWatermark()) // offset may be inside a batch
+	return err
 }
 
 // Restart handles the leader's answer that Position is out of range. The log begins again at the
