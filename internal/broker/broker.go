@@ -43,6 +43,7 @@ import (
 	"ottla/internal/service"
 	"ottla/internal/share"
 	"ottla/internal/storage"
+	"ottla/internal/storage/logfile"
 	"ottla/internal/tier"
 	"ottla/internal/txn"
 	"ottla/internal/wallclock"
@@ -62,6 +63,8 @@ type Node struct {
 	savedExpiry expiryState
 	// formerDirs are the ids that log dirs had before they got new ones.
 	formerDirs []metadata.UUID
+	// inventoryMark is what the metadata folder had at the start.
+	inventoryMark logfile.InventoryMark
 	// setBack is the result of compareLastRun.
 	setBack atomic.Bool
 	// advertised holds the listeners advertised to clients.

@@ -109,8 +109,8 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	}
 	for _, step := range []func(context.Context) error{
 		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, watchFiles, n.checkData,
-		n.replaceDamagedMetadata, n.adopt, n.moveBootstrap, n.bootstrap, n.renewMeta,
-		n.openStorage, n.loadExpiry, n.openQuorum, n.verifyFirst, n.openServices, n.openBalancer, n.startQuorum,
+		n.readInventoryMark, n.replaceDamagedMetadata, n.adopt, n.moveBootstrap, n.bootstrap, n.renewMeta,
+		n.openStorage, n.loadExpiry, n.openQuorum, n.markMetadata, n.verifyFirst, n.openServices, n.openBalancer, n.startQuorum,
 		n.register, n.lossReported, n.registerController, n.catchUp, n.planJoin, secure, n.reportLost, n.unfence,
 	} {
 		if err := step(ctx); err != nil {
@@ -201,7 +201,7 @@ func (n *Node) openStorage(ctx context.Context) (err error) {
 		ReserveBytes: n.static.Ottla.DiskReserve, ScrubInterval: n.static.Ottla.ScrubInterval,
 		Default: defaults, Logs: n.static.Logs, HighWatermarkInterval: n.static.Replication.CheckpointInterval,
 		Producers: n.static.Producers, OnDirFailure: func(f storage.DirFailure) { n.failures <- f }, Metrics: &n.metrics,
-		OnRepair: n.repairs.Note, Replicated: n.replicated,
+		InventoryMark: n.inventoryMark, OnRepair: n.repairs.Note, Replicated: n.replicated,
 	})
 	if err != nil {
 		return err

@@ -113,16 +113,10 @@ func (l *Log) abortedTxns(from, upTo int64) ([]logfile.AbortedTxn, error) {
 		l.mu.Unlock()
 		return nil, err
 	}
-	segments := l.segments[floor(l.segments, from):]
-	plans := make([]txnPlan, len(segments))
-	for i, s := range segments {
-		plans[i] = txnPlan{
-			s: s, inFile: s.txns.TailStart(), tail: slices.Clone(s.txns.Tail), size: s.size, foreign: s.foreignTxns,
-			first: s == l.segments[0] && l.evictedTo == 0, compacted: s.base < l.cleaned, below: l.end, epoch: l.latestEpoch(), generation: l.generation,
-		}
-		if i+1 < len(segments) {
-			plans[i].below = segments[i+1].base
-		}
+	first := floor(l.segments, from)
+	plans := make([]txnPlan, len(l.segments)-first)
+	for i := range plans {
+		plans[i] = l.planTxns(first + i)
 	}
 	l.mu.Unlock()
 	var found []logfile.AbortedTxn
@@ -146,7 +140,7 @@ func (l *Log) abortedTxns(from, upTo int64) ([]logfile.AbortedTxn, error) {
 // transaction, or hide others. So the entries of a segment are verified once, on first
 // use:
 //
-//  1. The producers' state at the segment's base, from its snapshot, is advanced over
+//  1. The producers' state at the segment's base (see producersAt) is advanced over
 //     the segment's batches. This rebuilds the entries, like recovery.
 //  2. If they are equal to the entries in the file, the file is valid.
 //  3. Otherwise the scan is repeated with CRC checks. If a batch is bad, the reader
@@ -156,7 +150,7 @@ func (l *Log) abortedTxns(from, upTo int64) ([]logfile.AbortedTxn, error) {
 //     removed. The remaining records are still skipped correctly. Then step 3 logs
 //     nothing. Nor does it for the entries of Kafka's follower (AbortedTxn.StoredAs).
 //
-// A segment without such entries costs nothing. The cost is one scan over the headers of
+// A segment without such entries costs nothing, unless the inventory says that it had some. The cost is one scan over the headers of
 // a segment before its first read_committed read.
 //
 // Rejected: looking up the marker and the first batch of each entry. This does not show
@@ -167,31 +161,49 @@ type foreignTxns struct {
 	count int
 	// end is an offset above the markers of those entries.
 	end int64
+	// expected is true if the inventory says that the segment has entries, whatever count is.
+	expected bool
 	// known is true once the entries are verified.
 	known bool
 	// wrong is true if those entries differ from what the batches say.
 	wrong bool
+	// damaged is true if compaction does not explain the difference.
+	damaged bool
 	// instead has the rebuilt entries, which replace them in that case.
 	instead []logfile.AbortedTxn
 }
 
 // cut applies a truncation of the log, to n entries with markers below end.
 func (f *foreignTxns) cut(n int, end int64) {
-	*f = foreignTxns{count: min(n, f.count), end: min(f.end, end)}
+	*f = foreignTxns{count: min(n, f.count), end: min(f.end, end), expected: f.expected}
 }
 
 // txnPlan is a copy of what a search in a segment's transaction index needs from memory. It is made
 // under Log.mu, so that the search can read the disk without a lock.
 type txnPlan struct {
-	s                *segment
-	inFile           int
-	tail             []byte
-	size             int64
-	foreign          foreignTxns
-	first, compacted bool
-	below            int64 // upper limit of offsets, excluded
-	epoch            int32 // the latest epoch
-	generation       uint64
+	s                  *segment
+	inFile             int
+	tail               []byte
+	size               int64
+	foreign            foreignTxns
+	earlier            []*segment
+	evicted, compacted bool
+	below              int64 // upper limit of offsets, excluded
+	epoch              int32 // the latest epoch
+	generation         uint64
+}
+
+// planTxns returns the plan for the segment with a number. The caller holds mu.
+func (l *Log) planTxns(i int) txnPlan {
+	s := l.segments[i]
+	p := txnPlan{
+		s: s, inFile: s.txns.TailStart(), tail: slices.Clone(s.txns.Tail), size: s.size, foreign: s.foreignTxns, earlier: l.segments[:i],
+		evicted: l.evictedTo > 0, compacted: s.base < l.cleaned, below: l.end, epoch: l.latestEpoch(), generation: l.generation,
+	}
+	if i+1 < len(l.segments) {
+		p.below = l.segments[i+1].base
+	}
+	return p
 }
 
 // entries visits the entries of file and tail.
@@ -213,7 +225,7 @@ func (p *txnPlan) entries(visit func(i int, t logfile.AbortedTxn)) error {
 
 // eachAborted visits the verified aborted transactions of a segment.
 func (l *Log) eachAborted(p *txnPlan, visit func(logfile.AbortedTxn)) error {
-	if p.foreign.count > 0 && !p.foreign.known {
+	if (p.foreign.count > 0 || p.foreign.expected) && !p.foreign.known {
 		if err := l.verifyForeignTxns(p); err != nil {
 			return l.readFailed(err)
 		}
@@ -248,10 +260,12 @@ func (l *Log) verifyForeignTxns(p *txnPlan) error {
 	}); err != nil {
 		return err
 	}
-	start, ok := l.producersAt(p)
+	start, exact, err := l.producersAt(p)
 	p.foreign.known = true
-	if !ok {
-		return nil // there is nothing to compare with
+	if p.foreign.count > 0 && (isCorrupt(err) || !exact && p.evicted) {
+		return nil // there is nothing better to compare with
+	} else if err != nil {
+		return err
 	}
 	made, err := l.foldAborted(p, start, false)
 	if err == nil && slices.Equal(made, inFile) {
@@ -265,9 +279,8 @@ func (l *Log) verifyForeignTxns(p *txnPlan) error {
 	}
 	p.foreign.wrong, p.foreign.instead = true, made
 	undamaged := func(t, stored logfile.AbortedTxn) bool { return t.StoredAs(stored, p.below) }
-	if !p.compacted && !slices.EqualFunc(made, inFile, undamaged) {
-		name := p.s.txns.File.Path()
-		l.env.log.Error("a transaction index is wrong, going on with what the record batches say", "file", name, "segment", p.s.base)
+	if p.foreign.damaged = !p.compacted && (exact || len(made) > len(inFile)) && !slices.EqualFunc(made, inFile, undamaged); p.foreign.damaged {
+		l.env.repaired(p.s.txns.File.Path(), "it did not have the aborted transactions of its segment, so the node uses the batches, and writes it again at its next stop")
 	}
 	return nil
 }
@@ -284,15 +297,38 @@ func (l *Log) knownBad(s *segment) error {
 	return nil
 }
 
-// producersAt returns the state of the producers at the base of a segment. It returns false if there is
-// no valid snapshot, except for the first segment of a log, which begins without producers.
-func (l *Log) producersAt(p *txnPlan) ([]logfile.Producer, bool) {
-	data, err := vfs.ReadFile(l.env.fs, l.snapshotPath(p.s.base))
-	if err != nil {
-		return nil, p.first
+// producersAt returns the state of the producers at the base of a segment. Not each segment has a
+// snapshot, so it takes the newest one at an earlier base, and applies the batches in between. exact is
+// false if there is none and the log has lost its first segments. A transaction then seems to begin
+// with its first batch that is left, which hides the same records.
+func (l *Log) producersAt(p *txnPlan) (_ []logfile.Producer, exact bool, _ error) {
+	segments := append(slices.Clip(p.earlier), p.s)
+	var state logfile.Producers
+	state.Reset()
+	from := len(segments)
+	for !exact && from > 0 {
+		from--
+		data, err := vfs.ReadFile(l.env.fs, l.snapshotPath(segments[from].base))
+		list, why := logfile.DecodeSnapshot(data)
+		if exact = err == nil && why == ""; exact {
+			for _, x := range list {
+				state.Load(x)
+			}
+		}
 	}
-	list, why := logfile.DecodeSnapshot(data)
-	return list, why == ""
+	for _, d := range l.Damaged() {
+		if d.From < min(d.To, p.s.base) && d.To > segments[from].base { // a marker may be missing
+			return nil, false, d.error()
+		}
+	}
+	for _, s := range p.earlier[from:] {
+		p.compacted = p.compacted || l.config.Load().Compact
+		if err := l.replayProducers(&state, s, s.base); err != nil {
+			return nil, false, err
+		}
+	}
+	state.Replicated(math.MaxInt64)
+	return state.Sorted(), exact || segments[0].base == 0, nil
 }
 
 // foldAborted builds the entries of a segment's transaction index from its batches. If

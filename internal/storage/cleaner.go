@@ -75,6 +75,9 @@ type cleanPass struct {
 // pass. The returned pass has the offset up to which the log is now compacted.
 func (c *Cleaner) clean(t cleanable) (*cleanPass, error) {
 	l := t.log
+	if err := l.checkComplete(t.end); err != nil {
+		return nil, err
+	}
 	now, _ := c.currentSettings()
 	p := &cleanPass{
 		Cleaner: c, cleanable: t, config: l.Config(), nowMs: l.env.nowMs(),
@@ -96,6 +99,20 @@ func (c *Cleaner) clean(t cleanable) (*cleanPass, error) {
 		}
 	}
 	return p, l.cleanedTo(p.keys.latest+1, p.generation)
+}
+
+// checkComplete returns an error if records below end are missing. A pass would join the segments around
+// them, and their offsets would then look like the work of compaction.
+func (l *Log) checkComplete(end int64) error {
+	if err := l.survey(); err != nil {
+		return err
+	}
+	for _, d := range l.Damaged() {
+		if d.From < min(d.To, end) {
+			return d.error()
+		}
+	}
+	return nil
 }
 
 // mapKeys reads the uncompacted part of the log, and stores the last offset of each key until the map is
@@ -356,17 +373,18 @@ func (l *Log) lastOfProducers() map[int64]lastOfProducer {
 	return last
 }
 
-// indexedPos returns the position of the batch of the last index entry at or below an
-// offset.
+// indexedPos returns the position of the first batch that ends at or above an offset, or the end of the segment.
 func (l *Log) indexedPos(s *segment, offset int64) (int64, error) {
-	l.mu.Lock()
-	e, inFile := s.offsets.FloorInTail(offset)
-	l.mu.Unlock()
-	if inFile > 0 {
-		var err error
-		if e, err = s.offsets.FloorInFile(offset, inFile); err != nil {
-			return 0, l.readFailed(err)
-		}
+	h, err := s.file.Acquire()
+	if err != nil {
+		return 0, l.readFailed(err)
 	}
-	return e.Pos, nil
+	defer s.file.Release()
+	l.mu.Lock()
+	t, size := l.seek(s, offset), s.size
+	l.mu.Unlock()
+	if err = l.resolve(s, &t, h, size); errors.Is(err, errNotHere) {
+		return size, nil
+	}
+	return t.pos, err
 }

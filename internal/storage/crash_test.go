@@ -224,6 +224,11 @@ func (c *crashes) reopen(clone *vfs.Mem, what string) *survivor {
 	for tp, err := range w.m.Broken() {
 		w.fatal("%v is broken: %v", tp, err)
 	}
+	for l := range w.m.All() {
+		if err := l.survey(); err != nil || len(l.Damaged()) > 0 {
+			w.fatal("a crash has damaged %s: %v, %v", l.name(), l.Damaged(), err)
+		}
+	}
 	return &survivor{w, c.world}
 }
 

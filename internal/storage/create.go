@@ -102,6 +102,7 @@ func (l *Log) putOnDisk() error {
 	m.mu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.dir.unrecorded.Store(true)
 	l.unmade, l.segments, l.snapshots = false, []*segment{s}, new(snapshots)
 	l.flushState.newFolder, l.flushState.newFiles = true, newFiles
 	l.names++

@@ -69,6 +69,11 @@ func (l *Log) firstDamage() (offset int64, ok bool) {
 	return 0, false
 }
 
+// hasDamage tells whether any damage of a segment is known. The caller holds mu.
+func (l *Log) hasDamage(s *segment) bool {
+	return s.checks != nil && len(s.checks.bad) > 0 || slices.ContainsFunc(l.damage, func(d Damage) bool { return d.Segment == s.base })
+}
+
 // Damaged counts the known damaged ranges of all logs, and the partitions with
 // damage. A partition that could not be opened counts as one range.
 func (m *Manager) Damaged() (partitions, parts int) {
@@ -217,26 +222,20 @@ func wrongCRC(h vfs.File, pos, end int64, buf []byte) bool {
 }
 
 // learnGap checks the end of a segment where a read from an offset found no more batches, although
-// the next segment begins at a higher offset. In a compacted log this is valid.
-// Otherwise the records between them are lost.
+// the next segment begins at a higher offset. The records between them are lost, unless Kafka's
+// compaction has left that gap. Until the gaps of a log are known, any trace of compaction explains one.
 func (l *Log) learnGap(s *segment, from int64, generation uint64) (bool, error) {
 	l.mu.Lock()
 	i := slices.Index(l.segments, s)
-	if l.generation != generation || i < 0 || i+1 == len(l.segments) {
-		l.mu.Unlock()
-		return false, nil
+	if l.generation != generation || i < 0 || i+1 == len(l.segments) || s.gapSeen.Load() {
+		defer l.mu.Unlock()
+		at, _ := l.damageAt(from) // another read may have added it since the plan
+		return at != nil, nil
 	}
 	next := l.segments[i+1]
-	compacted := l.compacted || next.base <= l.cleaned
 	l.mu.Unlock()
-	if compacted {
-		return false, nil
-	}
-	if s.gapSeen.Swap(true) {
-		return false, nil
-	}
 	end, compacted, err := l.endOf(s, next, from)
-	if err != nil || compacted || end >= next.base {
+	if err != nil {
 		return false, err
 	}
 	path := s.file.Path()
@@ -245,7 +244,14 @@ func (l *Log) learnGap(s *segment, from int64, generation uint64) (bool, error) 
 	if l.generation != generation {
 		return false, nil
 	}
-	if at, _ := l.damageAt(end); at != nil {
+	defer s.gapSeen.Store(true)
+	switch at, _ := l.damageAt(end); {
+	case end >= next.base || logfile.Covers(l.gaps, end, next.base):
+		return false, nil
+	case at != nil:
+		return at.From <= from, nil
+	case l.gapsUnknown && (compacted || l.compacted || next.base <= l.cleaned):
+		l.addGap(end, next.base)
 		return false, nil
 	}
 	l.addDamage(s, Damage{File: path, Segment: s.base, From: end, To: next.base, Pos: s.size, End: s.size, Reason: gapReason(next.base)})
@@ -278,6 +284,9 @@ func (l *Log) endOf(s, next *segment, from int64) (end int64, compacted bool, er
 		}
 		if err != nil && !isCorrupt(err) {
 			return end, compacted, err
+		}
+		if compacted {
+			break
 		}
 	}
 	return end, compacted, nil

@@ -89,7 +89,7 @@ func TestDamage(t *testing.T) {
 // forgetPoints makes a dir in which nothing says how far the log was flushed.
 func (o *oneLog) forgetPoints() {
 	o.t.Helper()
-	for _, name := range []string{logfile.RecoveryPointsFile, logfile.FlushedFile, logfile.RecentFlushedFile} {
+	for _, name := range append(logfile.InventoryFiles[:], logfile.RecoveryPointsFile, logfile.FlushedFile, logfile.RecentFlushedFile) {
 		if err := vfs.IgnoreNotExist(o.mem.Remove(filepath.Join("/data", name))); err != nil {
 			o.t.Fatal(err)
 		}

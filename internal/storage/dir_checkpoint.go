@@ -94,7 +94,7 @@ func (d *dir) writeRecent() error {
 	lines, offsets := collectLines(checkpointLines(logs, flushedOffset, points))
 	d.recent, d.recentThere = offsets, true
 	name := filepath.Join(d.path, logfile.RecentFlushedFile)
-	if err := writeFile(d.env.fs, name+vfs.TempSuffix, logfile.EncodeOffsets(lines)); err != nil {
+	if err := writeFile(d.env.fs, name+vfs.TempSuffix, logfile.EncodeOffsetsWithSum(lines)); err != nil {
 		return d.writeFailed(err)
 	}
 	if err := d.env.fs.Rename(name+vfs.TempSuffix, name); err != nil {
@@ -154,6 +154,9 @@ func (d *dir) readFlushed() error {
 		if err != nil && !errors.As(err, &corrupt) {
 			return err
 		}
+		if err != nil && x.name == logfile.FlushedFile { // a power loss may tear the other file
+			d.env.repaired(name, "it was damaged, so the node began it anew: "+corrupt.Reason)
+		}
 		if err == nil && offsets == nil {
 			continue // the file is missing
 		}
@@ -201,7 +204,7 @@ func (d *dir) write(name string, onDisk *map[logfile.PartitionKey]int64, offset 
 	d.writing.Lock()
 	defer d.writing.Unlock()
 	if name == logfile.StartOffsetsFile {
-		more = slices.Concat(d.arriving, d.brokenStarts())
+		more = slices.Concat(d.arrivingStarts(), d.brokenStarts())
 	}
 	var logs []*Log
 	if name == logfile.FlushedFile {
@@ -213,12 +216,14 @@ func (d *dir) write(name string, onDisk *map[logfile.PartitionKey]int64, offset 
 	d.mu.Lock()
 	old := *onDisk // replaced, never changed
 	d.mu.Unlock()
-	if sameLines(old, current) {
+	if same := sameLines(old, current); same && inInventory(name) {
+		return d.recordLogs()
+	} else if same {
 		return nil
 	}
 	lines, offsets := collectLines(current)
-	if err := vfs.WriteFileAtomic(d.env.fs, filepath.Join(d.path, name), logfile.EncodeOffsets(lines), 0o644); err != nil {
-		return d.writeFailed(err)
+	if err := d.replaceCheckpoint(name, lines); err != nil {
+		return err
 	}
 	d.mu.Lock()
 	*onDisk = offsets
@@ -226,6 +231,26 @@ func (d *dir) write(name string, onDisk *map[logfile.PartitionKey]int64, offset 
 		d.pointsHash = 0
 	}
 	d.mu.Unlock()
+	return nil
+}
+
+// inInventory tells whether the entries of the inventory have the offsets of a checkpoint file.
+func inInventory(name string) bool {
+	return name == logfile.RecoveryPointsFile || name == logfile.StartOffsetsFile || name == logfile.CleanerOffsetsFile
+}
+
+// replaceCheckpoint durably replaces a checkpoint file. The caller holds writing.
+func (d *dir) replaceCheckpoint(name string, lines []logfile.OffsetLine) error {
+	switch {
+	case inInventory(name): // the entries are read after the lines, so no start in them is lower
+		return d.replaceSummed(name, logfile.EncodeOffsets(lines), d.changedEntries())
+	case name != logfile.FlushedFile:
+		return d.replaceSummed(name, logfile.EncodeOffsets(lines), nil)
+	}
+	// This file changes every second, so it has its own checksum.
+	if err := vfs.WriteFileAtomic(d.env.fs, filepath.Join(d.path, name), logfile.EncodeOffsetsWithSum(lines), 0o644); err != nil {
+		return d.writeFailed(err)
+	}
 	return nil
 }
 
@@ -293,7 +318,11 @@ func (d *dir) pointOnDisk(l *Log) int64 {
 }
 
 // lines has the values of a partition in the checkpoints on disk.
-type lines struct{ point, start, highWatermark, cleaned, flushed int64 }
+type lines struct {
+	point, start, highWatermark, cleaned, flushed int64
+	// recorded is its entry in the inventory, or nil.
+	recorded *logfile.LogEntry
+}
 
 // written returns the values of a partition on disk. It waits for a checkpoint that is
 // being written, because that may contain older values.
@@ -302,7 +331,7 @@ func (d *dir) written(key logfile.PartitionKey) lines {
 	defer d.writing.Unlock()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return lines{d.points[key], d.starts[key], d.highWatermarks[key], d.cleaned[key], max(d.flushed[key], d.recent[key])}
+	return lines{d.points[key], d.starts[key], d.highWatermarks[key], d.cleaned[key], max(d.flushed[key], d.recent[key]), d.inventory.Entry(key)}
 }
 
 // lowerRecoveryPoint rewrites the checkpoints if they have values of a log above offset, to which the
@@ -327,6 +356,7 @@ func (d *dir) lowerRecoveryPoint(l *Log, offset int64) error {
 		lower bool
 		write func() error
 	}{
+		{on.recorded != nil && max(on.recorded.Start, on.recorded.End, on.recorded.Cleaned) > offset, d.record},
 		{on.flushed > offset, d.writeFlushed},
 		{on.point > offset, d.writePoints},
 		{on.start > offset, d.writeStarts},

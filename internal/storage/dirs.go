@@ -49,6 +49,8 @@ type dir struct {
 	subsets [numSubsets]members
 	// deleting counts the logs whose first segments are being removed.
 	deleting atomic.Int32
+	// unrecorded is true if a log has got its folder since recordNew last ran.
+	unrecorded atomic.Bool
 	// tell is called once, under mu, when the dir fails. It must not wait.
 	tell func(error)
 
@@ -82,14 +84,15 @@ type dir struct {
 	movingPoints xsync.Mutex
 	// lowering is held while a truncation rewrites the checkpoint files; see lowerRecoveryPoint.
 	lowering xsync.Mutex
-	// writing is held while a checkpoint file is written. It guards the next three fields.
+	// writing is held while a checkpoint file is written. It guards the next four fields.
 	writing xsync.Mutex
 	// recent is the content of .ottla_flushed.recent.
 	recent map[logfile.PartitionKey]int64
 	// recentThere is true if that file may exist.
 	recentThere bool
-	// arriving has the log starts of the copies that are about to become logs of this dir; see Future.
-	arriving []logfile.OffsetLine
+	// arriving has the copies that are about to become logs of this dir.
+	arriving  []*Future
+	inventory inventory
 
 	// mu guards the remaining fields.
 	mu sync.Mutex
@@ -177,11 +180,15 @@ func (m *Manager) openDir(path string) (*dir, error) {
 	d.background = newBackground(d)
 	d.watchDisk(m.options.DiskWork)
 	d.tell = func(err error) { m.reportFailure(DirFailure{Path: path, ID: d.id, Err: err}) }
+	var damaged []string
 	if err = m.identify(d); err == nil {
+		damaged, err = d.readInventory()
+	}
+	if err == nil {
 		err = d.readJournal()
 	}
 	if err == nil {
-		err = d.readState()
+		err = d.readState(damaged)
 	}
 	if err == nil {
 		d.reserve, err = openReserve(m.options.FS, path, m.options.ReserveBytes)
@@ -255,16 +262,17 @@ func (m *Manager) identify(d *dir) error {
 	return nil
 }
 
-// readState reads the checkpoints and removes the marker of a clean stop. A checkpoint
-// that cannot be read counts as missing; recovery then scans more.
-func (d *dir) readState() error {
-	for _, c := range []struct {
-		name string
-		to   *map[logfile.PartitionKey]int64
-	}{
-		{logfile.RecoveryPointsFile, &d.points}, {logfile.StartOffsetsFile, &d.starts}, {logfile.HighWatermarksFile, &d.highWatermarks}, {logfile.CleanerOffsetsFile, &d.cleaned},
-		{logfile.MovesFile, &d.moves}, {logfile.ScrubFile, &d.scrubbed}, {logfile.MissingFile, &d.missingOnDisk},
-	} {
+// readState reads the checkpoints and removes the marker of a clean stop. It restores the checkpoints
+// that the inventory has found damaged. Another one that cannot be read counts as missing; recovery then
+// scans more.
+func (d *dir) readState(damaged []string) error {
+	for _, c := range d.checkpointFiles() {
+		if slices.Contains(damaged, c.name) {
+			if err := d.restoreCheckpoint(c); err != nil {
+				return err
+			}
+			continue
+		}
 		offsets, err := logfile.ReadOffsets(d.env.fs, filepath.Join(d.path, c.name))
 		var corrupt *logfile.CorruptError
 		if errors.As(err, &corrupt) {
@@ -273,7 +281,7 @@ func (d *dir) readState() error {
 		} else if err != nil {
 			return err
 		}
-		*c.to = offsets
+		*c.onDisk = offsets
 	}
 	name := filepath.Join(d.path, logfile.CleanShutdownFile)
 	data, err := vfs.ReadFile(d.env.fs, name)
@@ -288,9 +296,17 @@ func (d *dir) readState() error {
 	stop := logfile.CleanShutdown{BrokerEpoch: -1}
 	_ = json.Unmarshal(data, &stop) // only the existence of the file matters
 	d.cleanEpoch = stop.BrokerEpoch
-	if err := d.env.fs.Remove(name); err != nil {
+	return d.removeCleanStop()
+}
+
+// removeCleanStop durably removes the marker of a clean stop. The next change of the inventory says
+// that, so an older marker that returns after a crash is not believed.
+func (d *dir) removeCleanStop() error {
+	if err := d.env.fs.Remove(filepath.Join(d.path, logfile.CleanShutdownFile)); err != nil {
 		return err
 	}
+	d.inventory.Files[logfile.CleanShutdownFile] = logfile.FileSums{Old: logfile.NoFile, New: logfile.NoFile}
+	d.inventory.outdated = true
 	return d.env.fs.SyncDir(d.path)
 }
 
@@ -330,6 +346,7 @@ func (m *Manager) loadDir(ctx context.Context, d *dir) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	d.inventory.loaded = true
 	if err := d.finishReplay(); err != nil {
 		_ = d.fail(err)
 	}
@@ -421,7 +438,11 @@ func (m *Manager) loadLog(d *dir, key logfile.PartitionKey) {
 	if d.clean {
 		point = afterCleanStop
 	}
+	on.recorded = d.expected(on)
 	err := l.readTopicID()
+	if err == nil {
+		err = l.checkTopicID(on.recorded)
+	}
 	if err == nil {
 		err = l.load(point, on)
 	}
@@ -533,8 +554,7 @@ func (d *dir) stop(logs []*Log, brokerEpoch int64) error {
 	if err != nil {
 		return err
 	}
-	if err := vfs.WriteFileAtomic(d.env.fs, filepath.Join(d.path, logfile.CleanShutdownFile), data, 0o644); err != nil {
-		return d.writeFailed(err)
-	}
-	return nil
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	return d.replaceSummed(logfile.CleanShutdownFile, data, nil)
 }

@@ -321,18 +321,19 @@ func (f *Future) complete() (err error) {
 	if err := f.dir.writeStarts(); err != nil {
 		return err
 	}
-	return vfs.WriteFileAtomic(l.env.fs, filepath.Join(f.copy.path, logfile.CompleteFile), fmt.Appendln(nil, l.tp.Topic, l.tp.Partition), 0o644)
+	mark := logfile.WithTextChecksum(fmt.Appendln(nil, l.tp.Topic, l.tp.Partition))
+	return vfs.WriteFileAtomic(l.env.fs, filepath.Join(f.copy.path, logfile.CompleteFile), mark, 0o644)
 }
 
-// listStart adds the log's start offset to the new dir's checkpoint file, or removes it again. That
-// covers the time until the dir has the log. Otherwise deleted records would return after a crash.
+// listStart adds the log to the new dir's inventory and its checkpoint file of starts, or removes it again.
+// That covers the time until the dir has the log. Otherwise deleted records would return after a crash.
 func (f *Future) listStart(listed bool) {
-	d, line := f.dir, logfile.OffsetLine{PartitionKey: f.source.key(), Offset: f.source.StartOffset()}
+	d := f.dir
 	d.writing.Lock()
 	defer d.writing.Unlock()
-	d.arriving = slices.DeleteFunc(d.arriving, func(x logfile.OffsetLine) bool { return x.PartitionKey == line.PartitionKey })
+	d.arriving = slices.DeleteFunc(d.arriving, func(x *Future) bool { return x == f })
 	if listed {
-		d.arriving = append(d.arriving, line)
+		d.arriving = append(d.arriving, f)
 	}
 }
 
@@ -350,7 +351,8 @@ func (f *Future) swap() (*Log, error) {
 		return nil, err
 	}
 	l := newLog(f.dir, old.tp, f.dir.partitionPath(old.key()), old.Config())
-	if err := l.load(afterCleanStop, lines{start: old.start, point: old.end}); err != nil {
+	recorded := &logfile.LogEntry{Start: old.start, GapsKnown: true, Gaps: f.copy.gaps}
+	if err := l.load(afterCleanStop, lines{start: old.start, point: old.end, recorded: recorded}); err != nil {
 		l.retire(logfile.ErrClosed)
 		return nil, f.dir.writeFailed(err)
 	}

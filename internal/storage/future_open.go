@@ -57,8 +57,10 @@ func (m *Manager) settleFuture(d *dir, name string) error {
 	// The name of the folder may have only the beginning of a long topic name.
 	key.Topic, key.Partition, _ = logfile.ParsePartitionDir(name[:strings.LastIndexByte(name, '.')])
 	mark, err := vfs.ReadFile(m.env.fs, filepath.Join(path, logfile.CompleteFile))
-	complete := err == nil
-	if complete {
+	complete := err == nil && logfile.CheckText(mark) == nil
+	if err == nil && !complete {
+		m.env.repaired(filepath.Join(path, logfile.CompleteFile), "its checksum is wrong, so the copy of the partition is not used")
+	} else if complete {
 		_, err = fmt.Sscan(string(mark), &key.Topic, &key.Partition)
 	}
 	switch l := m.logs[key]; {

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"maps"
-	"path/filepath"
 	"slices"
 
 	"ottla/internal/storage/logfile"
-	"ottla/internal/vfs"
 )
 
 // replay is the journal that a crash has left, while the logs of its dir are loaded.
@@ -189,7 +187,7 @@ func (d *dir) beginReplay() error {
 		lines = append(lines, logfile.OffsetLine{PartitionKey: key, Offset: points[key]})
 	}
 	d.points, d.pointsHash = points, 0
-	return vfs.WriteFileAtomic(d.env.fs, filepath.Join(d.path, logfile.RecoveryPointsFile), logfile.EncodeOffsets(lines), 0o644)
+	return d.replaceSummed(logfile.RecoveryPointsFile, logfile.EncodeOffsets(lines), nil)
 }
 
 // finishReplay syncs the replayed logs. It then removes the journal, or keeps it if it may have records

@@ -28,6 +28,7 @@ func (r *journalRig) withoutJournal(disk *vfs.Mem, use func(*journalRig)) *vfs.M
 	r.must(errors.Join(disk.Rename(journalPath, "/journal"), disk.Rename(neededPath, "/needed")))
 	use(openJournalRig(r.t, disk))
 	r.must(errors.Join(disk.Rename("/journal", journalPath), disk.Rename("/needed", neededPath)))
+	removeInventory(r.t, disk)
 	return disk.CrashClone(vfs.CrashOptions{KeepProbability: 1})
 }
 

@@ -405,6 +405,7 @@ func TestJournalLeavesNewFiles(t *testing.T) {
 	// As after Kafka's compaction: the first segment is shorter than its entry.
 	disk := r.lost()
 	r.cutToFirst(disk)
+	removeInventory(t, disk)
 	openJournalRig(t, disk, func(o *Options) { o.Default.Compact = true }).want(0, "first", "b")
 }
 

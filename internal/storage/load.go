@@ -14,7 +14,7 @@ import (
 // cleanUpFolder finishes or removes what an interrupted operation left, as Kafka does at
 // open, and lists the remaining files. Files with other names are kept.
 //
-//   - .deleted: released by retention or truncation. Removed.
+//   - .deleted: released by retention or truncation. Removed, except for a logfile.InventoryMark.
 //   - .cleaned: an unfinished result of compaction. Removed, together with each .swap
 //     at or above its offset, which belongs to the same replacement.
 //   - .swap: a finished result of compaction. It replaces the segments with its
@@ -99,7 +99,7 @@ func leftBehind(f logfile.Folder) (remove, cleaned, swaps []string) {
 	for name := range f.Sizes {
 		offset, suffix, ok := logfile.ParseSegmentName(name)
 		switch {
-		case !ok:
+		case !ok || logfile.InventoryMarkID(name) != 0:
 		case strings.HasSuffix(suffix, logfile.DeletedSuffix):
 			remove = append(remove, name)
 		case strings.HasSuffix(suffix, logfile.CleanedSuffix):
@@ -226,7 +226,14 @@ func (r *recovery) checkIndexFiles(number int, s *segment) error {
 	}
 	l.names++
 	l.env.log.Warn("building the indexes of a segment anew", "log", l.path, "segment", s.base)
+	r.indexRebuilt(s)
+	return l.rebuildIndexes(s)
+}
+
+// rebuildIndexes durably replaces the offset index and the time index of a closed segment that nobody reads.
+func (l *Log) rebuildIndexes(s *segment) error {
 	s.resetIndexes(false)
+	s.wrongTimes = false
 	h, err := s.file.Acquire()
 	if err != nil {
 		return err
@@ -235,7 +242,7 @@ func (r *recovery) checkIndexFiles(number int, s *segment) error {
 	buf := l.env.scan.Get().(*[]byte)
 	defer l.env.scan.Put(buf)
 	c := l.config.Load()
-	err = r.walkValid(s, h, *buf, func(scan *logfile.Scanner) bool {
+	err = l.walkValid(s, h, *buf, func(scan *logfile.Scanner) bool {
 		s.note(scan.Header, scan.Pos, c.IndexIntervalBytes, c.SegmentIndexBytes)
 		return true
 	})
@@ -272,7 +279,7 @@ func (s *segment) resetIndexes(all bool) {
 	s.times.Truncate(0)
 	if all {
 		s.txns.Truncate(0)
-		s.foreignTxns.cut(0, s.base)
+		s.foreignTxns = foreignTxns{end: s.base}
 	}
 	s.lastIndexed = 0
 	s.max, s.maxKnown = s.times.None(), true

@@ -128,6 +128,12 @@ type Log struct {
 	damage []Damage
 	// doubts is nil unless the log may lack its end.
 	doubts *doubts
+	// gaps are the offsets between segments that are no damage, sorted. The slice is never changed in place.
+	gaps []logfile.Span
+	// gapsUnknown is true until survey has found the gaps of a log that another program has written.
+	gapsUnknown bool
+	// unsurveyed is true until survey has checked the segments that need it.
+	unsurveyed bool
 	// unreadable is an offset at which the disk gave the scrubber an error, or nil. Reads still try it.
 	unreadable *int64
 	// uncleanable is the error that excludes the log from compaction until the next start, or nil.

@@ -37,6 +37,15 @@ func (l *Log) SaveStartOffset() error {
 // the base of the first segment. The caller holds mu.
 func (l *Log) startNeedsLine() bool { return l.start > l.segments[0].base || l.evictedTo > 0 }
 
+// arrivingStarts returns the starts of the copies that are about to become logs of the dir. The caller
+// holds writing.
+func (d *dir) arrivingStarts() (lines []logfile.OffsetLine) {
+	for _, f := range d.arriving {
+		lines = append(lines, logfile.OffsetLine{PartitionKey: f.source.key(), Offset: f.source.StartOffset()})
+	}
+	return lines
+}
+
 // brokenStarts returns the saved starts of the logs that could not be opened. They stay in the
 // checkpoint file, because the logs need them after a repair. The caller holds writing.
 func (d *dir) brokenStarts() (lines []logfile.OffsetLine) {
@@ -44,7 +53,7 @@ func (d *dir) brokenStarts() (lines []logfile.OffsetLine) {
 	broken := sortedKeys(d.manager.broken)
 	d.manager.mu.Unlock()
 	for _, key := range broken {
-		arriving := slices.ContainsFunc(d.arriving, func(x logfile.OffsetLine) bool { return x.PartitionKey == key })
+		arriving := slices.ContainsFunc(d.arriving, func(f *Future) bool { return f.source.key() == key })
 		if start, saved := d.starts[key]; saved && !arriving && d.manager.Log(key.Topic, key.Partition) == nil {
 			lines = append(lines, logfile.OffsetLine{PartitionKey: key, Offset: start})
 		}

@@ -28,8 +28,8 @@ func TestOneWriteSavesAllStarts(t *testing.T) {
 			r.must(l.SaveStartOffset())
 		}
 	})
-	if syncs != 2 {
-		t.Errorf("%d syncs, want those of one file and its name", syncs)
+	if syncs != 4 {
+		t.Errorf("%d syncs, want those of the two copies of the inventory, one file and its name", syncs)
 	}
 	r.powerLoss().want(logs-1, "a")
 }

@@ -29,6 +29,8 @@ type Manager struct {
 	// interrupted lists the moves that the last stop has interrupted. It does not change after open.
 	interrupted []Move
 	mark        incompleteMark
+	// inventoryID is the id of the inventories of all dirs. It does not change after open.
+	inventoryID uint64
 	// bufferAllowed is true if appends may wait in the buffer; see AllowBuffer.
 	bufferAllowed atomic.Bool
 	// onRetention is the function that NotifyRetention has set, or nil.
@@ -91,6 +93,7 @@ func OpenManager(ctx context.Context, o Options) (*Manager, error) {
 }
 
 func (m *Manager) open(ctx context.Context) error {
+	m.chooseInventoryID()
 	for _, path := range m.options.Dirs {
 		d, err := m.openDir(path)
 		switch {
@@ -112,7 +115,11 @@ func (m *Manager) open(ctx context.Context) error {
 		return err
 	}
 	m.measureDirs()
-	return m.settleFutures()
+	if err := m.settleFutures(); err != nil {
+		return err
+	}
+	_ = m.eachDir((*dir).record) // on a full disk the next checkpoint tries again
+	return m.anyOnline()
 }
 
 func (m *Manager) offlineError() error {
@@ -141,8 +148,11 @@ func (m *Manager) start() {
 	if o.Logs.RecoveryCheckpointInterval > 0 {
 		m.tasks.Go(func() { m.moveRecoveryPointsEvery(o.Logs.RecoveryCheckpointInterval) })
 		m.tasks.Go(func() { m.afterFlushes(m.env.flushed[0], recentInterval, (*dir).writeRecent) })
-		m.tasks.Go(func() { m.afterFlushes(m.env.flushed[1], flushedInterval, (*dir).writeFlushed) })
+		m.tasks.Go(func() {
+			m.afterFlushes(m.env.flushed[1], flushedInterval, func(d *dir) error { return cmp.Or(d.writeFlushed(), d.recordNew()) })
+		})
 	}
+	m.tasks.Go(m.surveyAll)
 	m.every(journalIdleInterval, m.checkJournals)
 	m.every(o.Logs.StartOffsetCheckpointInterval, func() { _ = m.eachDir((*dir).writeStarts) })
 	m.every(o.HighWatermarkInterval, func() { _ = m.eachDir((*dir).refreshHighWatermarks) })

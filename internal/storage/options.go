@@ -8,6 +8,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/metrics"
 	"ottla/internal/record"
+	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 )
 
@@ -40,6 +41,8 @@ type Options struct {
 
 	// MetadataDir is metadata.log.dir. An eviction also marks its meta.properties.
 	MetadataDir string
+	// InventoryMark is what the metadata folder had when the node started.
+	InventoryMark logfile.InventoryMark
 
 	// NodeID and ClusterID are compared with meta.properties of each dir, and
 	// written there if the dir is new.

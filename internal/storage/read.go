@@ -62,10 +62,10 @@ func (l *Log) readChecked(kind iosched.Kind, from, upTo int64, maxBytes int, min
 		case errors.Is(err, errNotHere) && p.damage != nil:
 			return Slice{}, p, p.damage.error()
 		case errors.Is(err, errNotHere) && p.next <= p.upTo: // the next segment may still be empty
-			if lost, err := l.learnGap(p.segment, from, p.generation); err != nil {
-				return Slice{}, p, err
-			} else if lost {
+			if lost, err := l.learnGap(p.segment, from, p.generation); lost || isClosed(err) {
 				continue
+			} else if err != nil {
+				return Slice{}, p, err
 			}
 			return l.readChecked(kind, p.next, p.upTo, maxBytes, minOne, check)
 		case errors.Is(err, errNotHere):

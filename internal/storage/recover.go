@@ -90,6 +90,10 @@ type recovery struct {
 	known        int64 // the log is known to have reached this offset
 	unflushedPos int64 // position of the first batch in the scanned segment that may not be synced
 	seal         bool  // the last segment must not be appended to
+	// recorded is the entry in the inventory, or nil.
+	recorded *logfile.LogEntry
+	// wrongEpochs is true if epochsOnFile come from that entry.
+	wrongEpochs bool
 	// journaled has the log's batches in the journal.
 	journaled []logfile.JournalBatch
 	// lacking has those among them that must be replayed.
@@ -99,7 +103,8 @@ type recovery struct {
 // load opens the existing folder of the log. on has the log's lines of the
 // checkpoints. point is the recovery point, or afterCleanStop.
 func (l *Log) load(point int64, on lines) error {
-	r := recovery{log: l, point: point, start: on.start, flushed: on.flushed}
+	r := recovery{log: l, point: point, start: on.start, flushed: on.flushed, recorded: on.recorded}
+	r.useRecorded()
 	if point == afterCleanStop {
 		r.closedAt = on.point
 	}
@@ -116,6 +121,8 @@ func (l *Log) load(point int64, on lines) error {
 	if r.haveEpochs, err = l.loadEpochs(); err != nil {
 		return err
 	}
+	r.expectAborts()
+	r.checkEpochs()
 	r.epochsOnFile = slices.Clone(l.epochs.Entries)
 	if len(r.epochsOnFile) > 0 {
 		r.mergeEvictedEpochs()
@@ -135,6 +142,7 @@ func (l *Log) load(point int64, on lines) error {
 	if err := r.finish(); err != nil {
 		return err
 	}
+	r.compareSegments()
 	l.ownFrom = l.end
 	return l.loadRemovals(r.folder)
 }
@@ -257,6 +265,9 @@ func (r *recovery) loadProducers(limit int64) {
 		}
 		list, ok := l.readSnapshot(offset)
 		if !ok {
+			if r.recorded != nil && r.point == afterCleanStop { // a power loss may tear one
+				l.env.repaired(l.snapshotPath(offset), "it was damaged, so the producers were read from the batches")
+			}
 			l.dropSnapshots(func(o int64) bool { return o == offset })
 			continue
 		}
@@ -280,7 +291,7 @@ func (r *recovery) resume(s *segment) (bool, error) {
 		return false, dropShort(err)
 	}
 	times, last, err := s.times.UpToOffset(e.Offset)
-	if err != nil || times == 0 || last.Offset < s.base {
+	if err != nil || times == 0 || last.Offset < s.base || r.lacksNewest(s, last, e.Offset) {
 		return false, dropShort(err)
 	}
 	first, err := s.offsets.FloorInFile(last.Offset, n)
@@ -614,6 +625,7 @@ func (r *recovery) finish() error {
 	if err := r.missStart(); err != nil {
 		return err
 	}
+	r.keepRecordedEpochs()
 	if err := r.settleEnd(); err != nil {
 		return err
 	}
@@ -627,7 +639,7 @@ func (r *recovery) finish() error {
 	l.countProducers()
 	l.epochs.TruncateEnd(l.end)
 	l.epochs.TruncateStart(l.start)
-	l.epochs.Changed = !r.haveEpochs || !slices.Equal(l.epochs.Entries, r.epochsOnFile)
+	l.epochs.Changed = !r.haveEpochs || r.wrongEpochs || !slices.Equal(l.epochs.Entries, r.epochsOnFile)
 	l.dropSnapshotsAbove(l.end)
 	r.dropStraySnapshots()
 	l.hw = l.localStart()

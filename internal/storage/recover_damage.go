@@ -208,7 +208,7 @@ func (r *recovery) cutAt(s *segment, scan *logfile.Scanner) error {
 // missEnd adds the offsets that are missing at the end of the log as damage.
 func (r *recovery) missEnd() {
 	l := r.log
-	if !l.keepsDamage() || l.end >= r.known || r.point == afterCleanStop && l.end == r.snapshotAt() {
+	if !l.keepsDamage() || l.end >= r.known || r.recorded == nil && r.point == afterCleanStop && l.end == r.snapshotAt() {
 		return // a clean stop takes a snapshot at the end, so the recovery point is wrong, or the folder is an older copy; see findDoubt
 	}
 	s := l.active()
@@ -230,12 +230,12 @@ func (r *recovery) snapshotAt() int64 {
 	return logfile.NoOffset
 }
 
-// missStart adds the offsets that are missing at the beginning of a cleanly closed log as damage. It
-// finds them by the first leader epoch, which retention keeps at the log start. It also checks for gaps
-// after empty segments, which the scan has not covered.
+// missStart adds the offsets that are missing at the beginning of a log as damage. Without the
+// inventory it finds them only after a clean stop, by the first leader epoch, which retention keeps at
+// the log start. It then also checks for gaps after empty segments, which the scan has not covered.
 func (r *recovery) missStart() error {
 	l := r.log
-	if !l.keepsDamage() || r.point != afterCleanStop {
+	if !l.keepsDamage() || r.compareStart() || r.point != afterCleanStop {
 		return nil
 	}
 	for _, s := range l.segments[:len(l.segments)-1] {

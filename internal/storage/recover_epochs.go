@@ -74,7 +74,7 @@ func (r *recovery) headers(s *segment, upTo int64) error {
 		return err
 	}
 	defer s.file.Release()
-	return r.walkValid(s, h, r.buf, func(scan *logfile.Scanner) bool {
+	return r.log.walkValid(s, h, r.buf, func(scan *logfile.Scanner) bool {
 		b := scan.Header
 		if b.BaseOffset() < upTo {
 			r.log.epochs.AssignNewer(b.LeaderEpoch(), b.BaseOffset())
@@ -86,8 +86,7 @@ func (r *recovery) headers(s *segment, upTo int64) error {
 // walkValid visits the batch headers of a segment that the scan does not cover,
 // until visit returns false. It skips damage; a later read of the damage determines
 // its extent.
-func (r *recovery) walkValid(s *segment, h vfs.File, buf []byte, visit func(*logfile.Scanner) bool) error {
-	l := r.log
+func (l *Log) walkValid(s *segment, h vfs.File, buf []byte, visit func(*logfile.Scanner) bool) error {
 	scan := logfile.NewScanner(h, 0, s.size, buf)
 	for from := s.base; ; {
 		for scan.Next() {

@@ -24,10 +24,10 @@ func (r *recovery) readEvicted() (err error) {
 func (r *recovery) checkNotEvicted() error {
 	l, d := r.log, r.log.dir
 	d.mu.Lock()
-	start, saved := d.starts[l.key()]
+	_, saved := d.starts[l.key()]
 	d.mu.Unlock()
 	_, restarting := r.folder.Sizes[logfile.RestartFile]
-	if !d.hadEvicted || !saved || restarting || len(r.folder.Bases) == 0 || start >= slices.Min(r.folder.Bases) {
+	if !d.hadEvicted || !saved || restarting || len(r.folder.Bases) == 0 || r.start >= slices.Min(r.folder.Bases) {
 		return nil
 	}
 	return &logfile.CorruptError{

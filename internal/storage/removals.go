@@ -2,7 +2,6 @@ package storage
 
 import (
 	"fmt"
-	"math"
 	"path/filepath"
 
 	"ottla/internal/record"
@@ -44,9 +43,12 @@ func (l *Log) loadRemovals(folder logfile.Folder) error {
 		if err != nil {
 			return err
 		}
-		if _, err := fmt.Sscanf(string(text), "%d %d\n", &r.saved.below, &r.saved.cleaned); err != nil {
-			l.env.log.Warn("cannot use a file; followers that are behind will be copied anew", "file", name, "err", err)
-			r.saved = savedRemovals{below: math.MaxInt64}
+		if _, err := fmt.Sscanf(string(text), "%d %d\n", &r.saved.below, &r.saved.cleaned); err != nil || logfile.CheckText(text) != nil {
+			l.env.repaired(name, "it was damaged, and was written again; followers that are behind will be copied anew")
+			r.saved = savedRemovals{l.end, l.cleaned}
+			if err := l.writeRemovals(r.saved); err != nil && !IsTransient(err) {
+				return err
+			}
 		}
 	}
 	r.below = r.saved.below
@@ -66,7 +68,7 @@ func (l *Log) removalsToSave(below int64) (s savedRemovals, changed bool) {
 }
 
 func (l *Log) writeRemovals(s savedRemovals) error {
-	return vfs.WriteFileAtomic(l.env.fs, filepath.Join(l.path, logfile.RemovalsFile), fmt.Appendln(nil, s.below, s.cleaned), 0o644)
+	return vfs.WriteFileAtomic(l.env.fs, filepath.Join(l.path, logfile.RemovalsFile), logfile.WithTextChecksum(fmt.Appendln(nil, s.below, s.cleaned)), 0o644)
 }
 
 // saveRemovals durably records a removal below an offset. It must be called before removals.removed.

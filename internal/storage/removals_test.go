@@ -74,6 +74,9 @@ func TestRemovalsWithoutAUsableFile(t *testing.T) {
 		if err := vfs.WriteFileAtomic(c.fs, filepath.Join(c.Path(), logfile.RemovalsFile), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
+		c.down(true)
+		c.check(c.up())
+		c.wantRemovedBelow(want)
 		c.reopen()
 		c.wantRemovedBelow(want)
 	}

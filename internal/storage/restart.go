@@ -37,7 +37,7 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 }
 
 // StartEvicted is TruncateFullyAndStartAt(e.LocalStart) for a log whose earlier records are in
-// the bucket. .ottla_restart then also has e.
+// the bucket.
 func (l *Log) StartEvicted(e Evicted) error {
 	if e.LogStart < 0 || e.LogStart > e.LocalStart {
 		return fmt.Errorf("%w: %s cannot start at %d with the local start %d", ErrOffsetOutOfRange, l.name(), e.LogStart, e.LocalStart)
@@ -72,10 +72,7 @@ func (l *Log) restart(e Evicted) error {
 	if err := l.leaveJournal(); err != nil {
 		return err
 	}
-	plan := fmt.Appendln(nil, e.LocalStart)
-	if e.LogStart < e.LocalStart || len(e.Producers) > 0 {
-		plan = append(plan, logfile.EncodeEvicted(e)...)
-	}
+	plan := append(fmt.Appendln(nil, e.LocalStart), logfile.EncodeEvicted(e)...) // the second part has a checksum
 	err := vfs.WriteFileAtomic(l.env.fs, l.restartPath(), plan, 0o644)
 	if err == nil {
 		err = l.saveStartAboveAll(max(e.LocalStart, l.end+1))
@@ -119,18 +116,25 @@ func (l *Log) finishRestart() error {
 	if l.StartOffset() < l.EndOffset() {
 		return l.endRestart()
 	}
-	if _, rest, _ := strings.Cut(string(text), "\n"); rest != "" {
-		e, err := logfile.DecodeEvicted([]byte(rest))
-		if err != nil {
-			return fmt.Errorf("%s: %w", l.restartPath(), err)
-		}
+	e, err := decodeRestart(string(text))
+	switch {
+	case err != nil: // the log is empty, so its leader tells it where to begin
+		l.env.repaired(l.restartPath(), "it was damaged, and was removed: "+err.Error())
+		return l.endRestart()
+	case e.LogStart < e.LocalStart || len(e.Producers) > 0:
 		return l.StartEvicted(e)
 	}
-	offset, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 63)
-	if err != nil {
-		return fmt.Errorf("%s: %w", l.restartPath(), err)
+	return l.TruncateFullyAndStartAt(e.LocalStart)
+}
+
+// decodeRestart parses .ottla_restart. Earlier releases may have written only its first line.
+func decodeRestart(text string) (Evicted, error) {
+	line, rest, _ := strings.Cut(text, "\n")
+	if rest != "" {
+		return logfile.DecodeEvicted([]byte(rest))
 	}
-	return l.TruncateFullyAndStartAt(int64(offset))
+	offset, err := strconv.ParseUint(line, 10, 63)
+	return Evicted{LogStart: int64(offset), LocalStart: int64(offset)}, err
 }
 
 // startEmptyAt removes all segments and snapshots, and durably begins an empty log at e.LocalStart.

@@ -50,6 +50,11 @@ func (l *Log) moveStart(to int64) {
 // Only whole segments below the high watermark expire, the oldest first. An empty
 // active segment is kept. So the log start never exceeds the committed offset (P11).
 func (l *Log) retireSegments() (moved *facts.Event, _ error) {
+	if l.config.Load().Delete {
+		if err := l.survey(); err != nil {
+			return nil, err
+		}
+	}
 	l.write.Lock()
 	defer l.write.Unlock()
 	if err := l.usable(); err != nil {
@@ -112,6 +117,9 @@ func (l *Log) expired(c *config.Topic, now int64) (int, error) {
 		}
 		tooMuch := c.RetentionBytes >= 0 && excess-s.size >= 0
 		tooOld, err := l.tooOld(s, c.RetentionMs, now)
+		if tooOld && i+1 < len(l.segments) && l.mayLackNewest(s, upper) {
+			tooOld, err = l.tooOld(l.segments[i+1], c.RetentionMs, now) // it was written later
+		}
 		if err != nil {
 			return 0, err
 		}
@@ -121,6 +129,14 @@ func (l *Log) expired(c *config.Topic, now int64) (int, error) {
 		excess -= s.size
 	}
 	return len(l.segments), nil
+}
+
+// mayLackNewest tells whether damage may hide the newest record of a segment that ends at upper.
+func (l *Log) mayLackNewest(s *segment, upper int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	at, _ := l.damageAt(upper - 1)
+	return at != nil || s.wrongTimes && l.hasDamage(s)
 }
 
 // tooOld tells whether the newest record of a segment is older than retentionMs.

@@ -130,6 +130,9 @@ func (l *Log) roll(base int64, c *config.Topic) (*segment, error) {
 	if err := l.syncBeforeRoll(old, c); err != nil {
 		return nil, err
 	}
+	if err := l.recordGap(base); err != nil {
+		return nil, err
+	}
 	s, err := l.createSegment(base, c)
 	if err != nil {
 		return nil, err

@@ -44,6 +44,11 @@ func (l *Log) save(closing bool) (saved, error) {
 	if err := l.usable(); err != nil {
 		return saved{}, err
 	}
+	if closing {
+		if err := l.rewriteWrongIndexes(); err != nil {
+			return saved{}, l.dir.fail(err)
+		}
+	}
 	s := saved{log: l, point: l.syncedOffset(), generation: l.generation}
 	if !l.touched || l.unmade {
 		return s, nil

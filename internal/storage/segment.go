@@ -73,6 +73,10 @@ type segment struct {
 	sent int64
 	// checks has the bytes that reads have verified or found damaged. It is nil before the first result.
 	checks *checks
+	// unchecked is true for a closed segment that may be short, or have a short time index; see Log.survey.
+	unchecked bool
+	// wrongTimes is true if the last entry of the time index is not max.
+	wrongTimes bool
 	// foreignTxns tells whether the entries that another process wrote to txns were verified.
 	foreignTxns foreignTxns
 
@@ -80,7 +84,7 @@ type segment struct {
 
 	// holes are the known damaged bytes, in order. A scan skips them.
 	holes atomic.Pointer[[]logfile.Span]
-	// gapSeen is true once a read has checked the gap of offsets after the segment.
+	// gapSeen is true once it is known whether offsets are missing after the segment.
 	gapSeen atomic.Bool
 	// cut is the last truncation. It keeps a Slice from returning the batches that have replaced its own.
 	cut atomic.Pointer[truncation]

@@ -170,48 +170,65 @@ func (l *Log) walk(s *segment, visit func(*logfile.Scanner) error) error {
 // the segment was not written or scanned since startup.
 func (l *Log) largest(s *segment) (logfile.TimeEntry, error) {
 	l.mu.Lock()
-	latest, known, entries := s.max, s.maxKnown, s.times.Count
+	latest, known, entries, unchecked := s.max, s.maxKnown, s.times.Count, s.unchecked
 	l.mu.Unlock()
 	if known {
 		return latest, nil
 	}
-	latest, err := s.times.ReadLast(entries)
+	last, err := s.times.ReadLast(entries)
 	if err != nil {
 		return logfile.TimeEntry{}, l.readFailed(err)
 	}
-	if entries > 0 {
-		if latest, err = l.provenLargest(s, latest); err != nil {
+	if latest = last; entries > 0 || unchecked {
+		if latest, err = l.provenLargest(s, last, unchecked); err != nil {
 			return logfile.TimeEntry{}, err
 		}
 	}
 	l.mu.Lock()
-	s.max, s.maxKnown = latest, true
+	wrong := latest != last && !s.maxKnown
+	report := wrong && !l.gapsUnknown && !l.hasDamage(s) // Kafka's compaction may leave other entries
+	s.max, s.maxKnown, s.wrongTimes = latest, true, s.wrongTimes || wrong
 	l.mu.Unlock()
+	if report {
+		l.env.repaired(s.times.File.Path(), "it did not end with the newest batch, so the node uses the batches, and writes it again at its next stop")
+	}
 	return latest, nil
 }
 
-// provenLargest returns the last time index entry if a batch matches it. Otherwise it
-// scans the batches. The check matters because retention deletes by this value.
-func (l *Log) provenLargest(s *segment, latest logfile.TimeEntry) (logfile.TimeEntry, error) {
+// provenLargest returns the last time index entry if a batch matches it. Otherwise it scans the batches.
+// If the index may be short, it also scans the batches after a matching entry. The checks matter because
+// retention deletes by this value.
+func (l *Log) provenLargest(s *segment, latest logfile.TimeEntry, mayBeShort bool) (logfile.TimeEntry, error) {
 	h, err := s.file.Acquire()
 	if err != nil {
 		return logfile.TimeEntry{}, l.readFailed(err)
 	}
 	defer s.file.Release()
 	l.mu.Lock()
-	end := s.size
+	end, generation := s.size, l.generation
 	l.mu.Unlock()
-	if ok, err := l.timeEntryMatches(s, latest, h, end); ok || err != nil {
+	pos, matches, err := l.timeEntryAt(s, latest, h, end)
+	if err != nil || matches && !mayBeShort {
 		return latest, err
 	}
-	l.env.log.Warn("a time index is wrong, reading the batches", "log", l.path, "segment", s.base)
+	if !matches {
+		pos, latest = 0, s.times.None()
+	}
 	buf := searchBuffers.Get().(*[]byte)
 	defer searchBuffers.Put(buf)
-	latest = s.times.None()
-	scan := s.scanner(h, 0, end, *buf)
+	scan := s.scanner(h, pos, end, *buf)
 	for scan.Next() {
-		if b := scan.Header; b.MaxTimestamp() > latest.Timestamp {
-			latest = logfile.TimeEntry{Timestamp: b.MaxTimestamp(), Offset: b.LastOffset()}
+		found, base := logfile.TimeEntry{Timestamp: scan.Header.MaxTimestamp(), Offset: scan.Header.LastOffset()}, scan.Header.BaseOffset()
+		if matches && found.Timestamp <= latest.Timestamp {
+			continue
+		}
+		// The header contradicts the index, and may be the one that is wrong.
+		if err := scan.CheckCRC(); logfile.IsBadCRC(err) {
+			_ = l.damaged(s, l.corruptAt(s, base, scan.Pos, err.Error()), generation) // damaged logs it
+		} else if err != nil {
+			return logfile.TimeEntry{}, l.readFailed(err)
+		} else if found.Timestamp > latest.Timestamp {
+			latest = found
 		}
 	}
 	if scan.Err != nil {
@@ -220,26 +237,26 @@ func (l *Log) provenLargest(s *segment, latest logfile.TimeEntry) (logfile.TimeE
 	return latest, nil
 }
 
-// timeEntryMatches reports whether a time index entry matches a batch. Some Kafka versions
-// store the record's offset instead of the batch's last offset.
-func (l *Log) timeEntryMatches(s *segment, e logfile.TimeEntry, h vfs.File, end int64) (bool, error) {
+// timeEntryAt reports whether a time index entry matches a batch, and returns its position. Some Kafka
+// versions store the record's offset instead of the batch's last offset.
+func (l *Log) timeEntryAt(s *segment, e logfile.TimeEntry, h vfs.File, end int64) (pos int64, matches bool, _ error) {
 	if e.Offset < s.base {
-		return false, nil
+		return 0, false, nil
 	}
 	l.mu.Lock()
 	t := l.seek(s, e.Offset)
 	l.mu.Unlock()
 	if err := l.resolve(s, &t, h, end); isCorrupt(err) || errors.Is(err, errNotHere) {
-		return false, nil
+		return 0, false, nil
 	} else if err != nil {
-		return false, err
+		return 0, false, err
 	}
 	var header [record.HeaderLen]byte
 	scan := logfile.NewScanner(h, t.pos, end, header[:])
 	if !scan.Next() {
-		return false, l.readFailed(scan.Err)
+		return 0, false, l.readFailed(scan.Err)
 	}
-	return scan.Header.BaseOffset() <= e.Offset && scan.Header.MaxTimestamp() == e.Timestamp, nil
+	return t.pos, scan.Header.BaseOffset() <= e.Offset && scan.Header.MaxTimestamp() == e.Timestamp, nil
 }
 
 // findTimestamp searches one segment for the first record at or after start whose timestamp is at least
@@ -297,7 +314,7 @@ func (l *Log) seekTimestamp(s *segment, h vfs.File, timestampMs, start int64) (p
 		}
 	}
 	if e.Offset > s.base {
-		if ok, err := l.timeEntryMatches(s, e, h, end); err != nil {
+		if _, ok, err := l.timeEntryAt(s, e, h, end); err != nil {
 			return 0, 0, err
 		} else if !ok {
 			e = s.times.None()

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ottla/internal/storage/logfile"
+	"ottla/internal/vfs"
 )
 
 // TruncateTo removes the batches with an offset at or above offset. The log then
@@ -144,6 +145,7 @@ func (l *Log) shorten(segments []*segment, end int64) {
 	l.epochs.TruncateEnd(end)
 	l.recent.reset()
 	l.forgetDamage(l.start, end)
+	l.gaps = slices.DeleteFunc(slices.Clone(l.gaps), func(gap logfile.Span) bool { return gap.To > end })
 	l.touched = true
 }
 
@@ -163,7 +165,7 @@ func (l *Log) findCut(s *segment, offset int64) (pos, end int64, err error) {
 	}
 	buf := searchBuffers.Get().(*[]byte)
 	defer searchBuffers.Put(buf)
-	if s.holes.Load() != nil {
+	if s.holes.Load() != nil || !l.entryIsRight(s, e, h) {
 		e.Pos = 0 // the batch of the entry may be damaged
 	}
 	pos, end = e.Pos, s.base
@@ -178,6 +180,12 @@ func (l *Log) findCut(s *segment, offset int64) (pos, end int64, err error) {
 		return 0, 0, l.scanFailed(s, &scan)
 	}
 	return min(pos, s.size), end, nil // damage at the end of the segment is also removed
+}
+
+// entryIsRight tells whether an entry of the offset index leads to its batch. The caller holds write.
+func (l *Log) entryIsRight(s *segment, e logfile.OffsetEntry, h vfs.File) bool {
+	proven, _ := l.walkTo(s, &target{offset: e.Offset, pos: e.Pos, indexed: e.Offset}, h, s.size)
+	return proven
 }
 
 // dropSegments removes segments that are no longer in the list, the last one first.
@@ -221,12 +229,15 @@ func (l *Log) cutSegment(s *segment, size, end int64) error {
 	if err != nil {
 		return err
 	}
+	if offsets.n > 0 && !l.entryIsRight(s, offsets.last, h) { // noteAgain then builds both indexes anew
+		offsets, times, last = cutEntries{}, 0, s.times.None()
+	}
 	txns, _, err := s.txns.Before(end)
 	if err != nil {
 		return err
 	}
 	l.mu.Lock()
-	s.synced, s.journaled = s.size, 0
+	s.synced, s.journaled, s.unchecked, s.wrongTimes = s.size, 0, false, false
 	s.cutChecks(s.size)
 	s.unpin()
 	s.offsets.Truncate(offsets.n)
@@ -333,16 +344,16 @@ func (l *Log) replayProducers(state *logfile.Producers, s *segment, from int64) 
 	}
 	defer s.file.Release()
 	l.mu.Lock()
-	t := l.seek(s, from)
+	t, size := l.seek(s, from), s.size
 	l.mu.Unlock()
-	if err := l.resolve(s, &t, h, s.size); errors.Is(err, errNotHere) {
+	if err := l.resolve(s, &t, h, size); errors.Is(err, errNotHere) {
 		return nil
 	} else if err != nil {
 		return err
 	}
 	buf := l.env.scan.Get().(*[]byte)
 	defer l.env.scan.Put(buf)
-	scan := s.scanner(h, t.pos, s.size, *buf)
+	scan := s.scanner(h, t.pos, size, *buf)
 	for scan.Next() {
 		// A wrong header would open a transaction that never ends, or hide its marker.
 		if err := scan.CheckCRC(); logfile.IsBadCRC(err) {

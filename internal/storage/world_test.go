@@ -92,6 +92,8 @@ func newWorld(t testing.TB, seed uint64, durability config.Durability) *world {
 	w.fs = vfs.NewFault(w.mem)
 	w.o = testOptions(w.fs)
 	w.o.Now, w.o.Codecs, w.o.Durability, w.o.Seed, w.o.scanBytes = w.time.now, w.codecs, durability, seed, 8<<10
+	w.o.InventoryMark = testMark
+	w.o.OnRepair = func(file, what string) { t.Errorf("seed %d: no file was damaged, but %s: %s", seed, file, what) }
 	w.o.Default = worldConfig(seed%2 == 1 || seed%3 == 2)
 	if seed%5 != 4 {
 		w.o.JournalBytes = minJournalBytes

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -20,6 +21,8 @@ import (
 type verifyFlags struct {
 	skipRecords bool
 	limit       int
+	// metadataDir is the argument that has the metadata log, if exactly one has.
+	metadataDir string
 }
 
 func storageVerify(app *cli.App) *cobra.Command {
@@ -31,6 +34,8 @@ func storageVerify(app *cli.App) *cobra.Command {
 partitions: batches and records, indexes, producer snapshots, leader epochs,
 checkpoints, the metadata log with its snapshots. Nothing is changed. Each problem
 is reported with the file, and with offset and byte position if it has them.
+Name all dirs of a node together, because the checksums of the checkpoints count
+only with its metadata.log.dir.
 
 Exit code 0: no problem; 1: a problem, or the data could not be read.`,
 		Args:    cli.UsageArgs(cobra.MinimumNArgs(1)),
@@ -78,6 +83,13 @@ func verify(app *cli.App, fsys vfs.FS, dirs []string, f *verifyFlags) error {
 		Dirs []verified `json:"dirs"`
 	}{}
 	sound := true
+	withMetadata := slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool {
+		_, err := fsys.Stat(filepath.Join(dir, raft.TopicPartition))
+		return err != nil
+	})
+	if len(withMetadata) == 1 {
+		f.metadataDir = withMetadata[0]
+	}
 	for _, dir := range dirs {
 		v := verified{Dir: dir, Problems: []problemOfFile{}}
 		problems, err := verifyDir(fsys, codecs, dir, f)
@@ -119,7 +131,7 @@ func verifyDir(fsys vfs.FS, codecs *record.Codecs, dir string, f *verifyFlags) (
 		return nil, err
 	}
 	defer unlock()
-	problems, err := inspect.Verify(dir, inspect.VerifyOptions{FS: fsys, Codecs: codecs, Headers: f.skipRecords, Limit: f.limit})
+	problems, err := inspect.Verify(dir, inspect.VerifyOptions{FS: fsys, Codecs: codecs, Headers: f.skipRecords, Limit: f.limit, MetadataDir: f.metadataDir})
 	if err != nil || len(problems) >= f.limit {
 		return problems, err
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -348,6 +349,8 @@ func (d *dumper) small(base string) error {
 			}
 			return err
 		}
+	case slices.Contains(logfile.InventoryFiles[:], base):
+		parse = func(data []byte) error { return dumpInventory(data, add) }
 	case base == logfile.CleanShutdownFile:
 		parse = func(data []byte) error { add("clean shutdown", DumpField{"content", string(data)}); return nil }
 	case base == logfile.ExpiryFile, base == logfile.VotersFile, base == logfile.JournalNeededFile, base == logfile.RecordsLostFile, base == logfile.RemovalsFile,

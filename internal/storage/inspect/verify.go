@@ -52,6 +52,9 @@ type VerifyOptions struct {
 	Codecs *record.Codecs
 	// Headers skips the records inside batches. CRCs and headers are still checked.
 	Headers bool
+	// MetadataDir is the node's metadata.log.dir, if that is not the dir to verify. It tells whether
+	// the inventory is valid.
+	MetadataDir string
 	// Limit is the number of problems after which Verify stops. 0 means 1,000.
 	Limit int
 }
@@ -75,6 +78,8 @@ const defaultProblems = 1000
 //	            compacted part are within the log; after a clean stop the
 //	            recovery point is the log end, and the first leader epoch
 //	            begins at the log start
+//	inventory   P15: the checksums of the small files, and each log's topic id,
+//	            start, end, gaps and leader epochs
 //
 // Checks on a compacted log are weaker. A snapshot may refer to removed batches, and a
 // transaction index to transactions without records. The metadata log is checked like
@@ -100,6 +105,8 @@ type verifier struct {
 	problems []Problem
 	// clean is set if the dir was stopped cleanly.
 	clean bool
+	// inventory is empty unless the dir has a valid one.
+	inventory logfile.Inventory
 	// journaled are the batches of its journal.
 	journaled map[logfile.PartitionKey][]logfile.JournalBatch
 }
@@ -121,6 +128,9 @@ func (v *verifier) dir(path string) error {
 		}
 	}
 	if err := v.identity(path); err != nil {
+		return err
+	}
+	if err := v.readInventory(path); err != nil {
 		return err
 	}
 	if err := v.journal(path, nil); err != nil {
@@ -301,6 +311,8 @@ type partitionCheck struct {
 	clean  bool // closed cleanly
 	epochs logfile.EpochCache
 	folder logfile.Folder
+	// recorded is the entry in the inventory, or nil.
+	recorded *logfile.LogEntry
 
 	end       int64
 	epoch     int32
@@ -336,8 +348,13 @@ func (v *verifier) partition(path string, clean bool) (extent, error) {
 	}
 	p := &partitionCheck{verifier: v, path: path, clean: clean, folder: f, epoch: logfile.NoEpoch, left: make(map[int64]bool)}
 	p.producers.Reset()
-	if err := v.topicID(path); err != nil || len(f.Bases) == 0 {
-		return extent{epochStart: -1}, err
+	topic, partition, _ := logfile.ParsePartitionDir(filepath.Base(path))
+	p.recorded = v.inventory.Entry(logfile.PartitionKey{Topic: topic, Partition: partition})
+	if err := errors.Join(v.topicID(path), p.recordedTopicID(), v.removals(path)); err != nil {
+		return extent{}, err
+	}
+	if len(f.Bases) == 0 {
+		return extent{epochStart: -1}, p.missing()
 	}
 	if err := p.readEpochs(); err != nil {
 		return extent{}, err
@@ -366,13 +383,16 @@ func (v *verifier) partition(path string, clean bool) (extent, error) {
 }
 
 // missing reports segments that are not there: between others, or, after a clean stop, before the first
-// one. It skips a compacted log, in which gaps are normal.
+// one. Without the inventory it skips a compacted log, in which Kafka leaves gaps.
 func (p *partitionCheck) missing() error {
 	evicted, err := logfile.ReadEvicted(p.FS, p.path)
 	if err != nil {
 		return p.unreadable(filepath.Join(p.path, logfile.TierFile), err)
 	}
-	if p.compacted {
+	if p.recorded != nil {
+		return p.compareRecorded(evicted.LocalStart)
+	}
+	if p.compacted || len(p.folder.Bases) == 0 {
 		return nil
 	}
 	for _, gap := range p.gaps {

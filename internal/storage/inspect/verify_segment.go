@@ -19,6 +19,8 @@ type segmentCheck struct {
 	timeIndex   logfile.TimeIndex
 	txnIndex    logfile.TxnIndex
 	last        bool // the partition's last segment
+	// clean is set if the indexes must be complete: after a clean stop, or below the recovery point.
+	clean bool
 
 	offsets []logfile.OffsetEntry
 	times   []logfile.TimeEntry
@@ -36,7 +38,7 @@ func (p *partitionCheck) newSegmentCheck(base int64, last bool) *segmentCheck {
 		return p.files.File(filepath.Join(p.path, logfile.SegmentName(base, suffix)))
 	}
 	return &segmentCheck{
-		partitionCheck: p, base: base, last: last, from: p.end,
+		partitionCheck: p, base: base, last: last, from: p.end, clean: p.clean || p.belowRecoveryPoint(base),
 		file:        file(logfile.LogSuffix),
 		offsetIndex: logfile.NewOffsetIndex(file(logfile.OffsetIndexSuffix), base),
 		timeIndex:   logfile.NewTimeIndex(file(logfile.TimeIndexSuffix), base),
@@ -379,7 +381,7 @@ func (c *segmentCheck) transactions() error {
 	if err != nil {
 		return err
 	}
-	if c.compacted {
+	if c.compacted && !c.afterCompaction() {
 		return c.compactedTransactions(found)
 	}
 	for i := range max(len(found), len(c.aborted)) {

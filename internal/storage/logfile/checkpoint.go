@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -110,6 +111,12 @@ func decodeOffsets(data []byte) (map[PartitionKey]int64, error) {
 		offsets[key] = offset
 		return errors.Join(err1, err2)
 	})
+	if sum, found := offsets[sumKey]; err == nil && found {
+		delete(offsets, sumKey)
+		if sum != FileSum(data[:bytes.LastIndexByte(data, ' ')+1]) {
+			return nil, errChecksum
+		}
+	}
 	return offsets, err
 }
 
@@ -120,6 +127,17 @@ func EncodeOffsets(list []OffsetLine) []byte {
 		line = strconv.AppendInt(append(line, ' '), int64(list[i].Partition), 10)
 		b.Write(strconv.AppendInt(append(line, ' '), list[i].Offset, 10))
 	})
+}
+
+// sumKey is the key of a last line with the FileSum of all bytes before it. It is not a valid topic name.
+// Earlier releases ignore the line, and drop it when they write the file.
+var sumKey = PartitionKey{Topic: "/crc32c"}
+
+// EncodeOffsetsWithSum is EncodeOffsets for Ottla's own files. It adds a line with a checksum.
+func EncodeOffsetsWithSum(list []OffsetLine) []byte {
+	b := EncodeOffsets(append(slices.Clip(list), OffsetLine{PartitionKey: sumKey}))
+	b = b[:len(b)-len("0\n")]
+	return fmt.Appendf(b, "%d\n", FileSum(b))
 }
 
 // ReadOffsets reads a checkpoint of a log dir. A missing file means no lines.

@@ -1,0 +1,181 @@
+package storage
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"ottla/internal/storage/logfile"
+	"ottla/internal/vfs"
+)
+
+// This file compares the files of a log dir with its inventory, at the start.
+
+// checkpointFile is a file of offsets that a start reads.
+type checkpointFile struct {
+	name   string
+	onDisk *map[logfile.PartitionKey]int64
+	// recorded returns the offset of a log in the inventory. It is nil if a node can do without the file.
+	recorded func(*logfile.LogEntry) int64
+}
+
+func (d *dir) checkpointFiles() []checkpointFile {
+	return []checkpointFile{
+		{logfile.RecoveryPointsFile, &d.points, func(e *logfile.LogEntry) int64 { return e.End }},
+		{logfile.StartOffsetsFile, &d.starts, func(e *logfile.LogEntry) int64 { return e.Start }},
+		{logfile.CleanerOffsetsFile, &d.cleaned, func(e *logfile.LogEntry) int64 { return e.Cleaned }},
+		{logfile.HighWatermarksFile, &d.highWatermarks, nil},
+		{logfile.MovesFile, &d.moves, nil},
+		{logfile.ScrubFile, &d.scrubbed, nil},
+		{logfile.MissingFile, &d.missingOnDisk, nil},
+	}
+}
+
+// restoreCheckpoint replaces a file that does not have the checksum in the inventory.
+func (d *dir) restoreCheckpoint(c checkpointFile) error {
+	var lines []logfile.OffsetLine
+	what := "its checksum was wrong, so the node began it anew"
+	if c.recorded != nil {
+		what = "its checksum was wrong, so it was written again from the inventory"
+		for _, key := range sortedKeys(d.inventory.Logs) {
+			if e := d.inventory.Entry(key); e != nil && c.recorded(e) > 0 {
+				lines = append(lines, logfile.OffsetLine{PartitionKey: key, Offset: c.recorded(e)})
+			}
+		}
+	}
+	d.env.repaired(filepath.Join(d.path, c.name), what)
+	_, *c.onDisk = collectLines(slices.Values(lines))
+	if err := d.replaceSummed(c.name, logfile.EncodeOffsets(lines), nil); !IsTransient(err) {
+		return err
+	}
+	return nil // the next start finds it again
+}
+
+// expected returns the entry with which a log is compared, or nil. A log that this node has made since
+// the last change of the inventory has no entry, but it has begun at offset 0.
+func (d *dir) expected(on lines) *logfile.LogEntry {
+	if on.recorded == nil && d.inventory.trusted && on.point == 0 && on.flushed > 0 {
+		return &logfile.LogEntry{GapsKnown: true}
+	}
+	return on.recorded
+}
+
+// checkTopicID compares the topic id of the folder with the inventory. It writes the file again if that
+// has no id. A file with another id may belong to the folder of another topic, so the log is not opened.
+func (l *Log) checkTopicID(e *logfile.LogEntry) error {
+	name := filepath.Join(l.path, logfile.PartitionMetadataFile)
+	switch {
+	case e == nil || e.TopicID == [16]byte{} || e.TopicID == l.tp.TopicID:
+		return nil
+	case l.tp.TopicID != [16]byte{}:
+		return &logfile.CorruptError{File: name, Segment: -1, Offset: -1, Reason: fmt.Sprintf(
+			"it has the topic id %s, but the folder was made for %s. If this is the right folder, remove the file",
+			logfile.FormatID(l.tp.TopicID), logfile.FormatID(e.TopicID))}
+	case e.End == 0:
+		return nil // the file was never known to be durable
+	}
+	l.tp.TopicID = e.TopicID
+	l.env.repaired(name, "it had no topic id, so it was written again from the inventory")
+	if err := vfs.WriteFileAtomic(l.env.fs, name, logfile.EncodePartitionMetadata(e.TopicID), 0o644); !IsTransient(err) {
+		return err
+	}
+	return nil // the next start finds it again
+}
+
+// useRecorded takes the start and the end of the log from the inventory, which is written before the
+// checkpoint files.
+func (r *recovery) useRecorded() {
+	l, e := r.log, r.recorded
+	l.gapsUnknown = e == nil || !e.GapsKnown
+	if e != nil {
+		r.start, r.flushed, l.gaps = max(r.start, e.Start), max(r.flushed, e.End), e.Gaps
+	}
+}
+
+// expectAborts notes the segments whose transaction index must be verified even if it is empty.
+func (r *recovery) expectAborts() {
+	if r.recorded == nil {
+		return
+	}
+	segments := r.log.segments
+	for _, span := range r.recorded.Aborts {
+		for _, s := range segments[floor(segments, span.From):] {
+			if s.base >= span.To {
+				break
+			}
+			s.foreignTxns.expected = true
+		}
+	}
+}
+
+// checkEpochs replaces the leader epochs of the file if they contradict the inventory.
+func (r *recovery) checkEpochs() {
+	l, e := r.log, r.recorded
+	if e == nil || e.HasEpochs(l.epochs.Entries, r.start, r.point == afterCleanStop) {
+		return
+	}
+	l.env.repaired(l.epochsPath(), "it did not have the log's leader epochs, so they were taken from the inventory")
+	l.epochs.Entries, r.haveEpochs, r.wrongEpochs = slices.Clone(e.Epochs), true, true
+}
+
+// keepRecordedEpochs undoes what the scan has changed in the leader epochs that the inventory has. The
+// batches do not show where an epoch began if its first offsets have no records.
+func (r *recovery) keepRecordedEpochs() {
+	l, e := r.log, r.recorded
+	if e == nil || len(e.Epochs) == 0 {
+		return
+	}
+	scanned := l.epochs.Entries
+	l.epochs.Entries = slices.Clone(e.Epochs)
+	for _, x := range scanned {
+		if x.Start >= e.End {
+			l.epochs.AssignNewer(x.Epoch, x.Start)
+		}
+	}
+}
+
+// lacksNewest tells whether the time index of the last segment is short. last is its last entry up to an offset.
+func (r *recovery) lacksNewest(s *segment, last logfile.TimeEntry, upTo int64) bool {
+	e := r.recorded
+	return e != nil && e.Newest.Timestamp > last.Timestamp && s.base <= e.Newest.Offset && e.Newest.Offset <= upTo
+}
+
+// compareStart adds the offsets between the log start and the first segment as damage. It returns
+// false if the inventory does not know the log.
+func (r *recovery) compareStart() bool {
+	l := r.log
+	if r.recorded == nil {
+		return false
+	}
+	if !logfile.Covers(l.gaps, r.start, l.segments[0].base) {
+		r.missFrom(r.start)
+	}
+	return true
+}
+
+// compareSegments leaves the closed segments to Log.survey, unless the inventory knows them as they are.
+func (r *recovery) compareSegments() {
+	l := r.log
+	if !l.keepsDamage() {
+		return
+	}
+	if r.rebuilt && r.point == afterCleanStop && len(l.damage) == 0 && !l.active().leftClean() {
+		r.indexRebuilt(l.active())
+	}
+	same := r.recorded != nil && r.recorded.Segments == l.hashSegments()
+	for _, s := range l.segments[:len(l.segments)-1] {
+		s.unchecked = !same
+		s.gapSeen.Store(same)
+	}
+	l.gapsUnknown = l.gapsUnknown && len(l.segments) > 1
+	l.unsurveyed = !same && len(l.segments) > 1 || l.active().lostAborts()
+}
+
+// indexRebuilt reports the indexes of a segment that had to be built again, if the inventory shows that
+// they were durable.
+func (r *recovery) indexRebuilt(s *segment) {
+	l := r.log
+	if i := slices.Index(l.segments, s); r.recorded != nil && s.size > 0 && (i == len(l.segments)-1 || l.segments[i+1].base > r.start) {
+		l.env.repaired(s.file.Path(), "its offset index or time index was missing or wrong, and was built again")
+	}
+}
