@@ -51,10 +51,10 @@ func (d *dir) restoreCheckpoint(c checkpointFile) error {
 	return nil // the next start finds it again
 }
 
-// expected returns the entry with which a log is compared, or nil. A log that this node has made since
-// the last change of the inventory has no entry, but it has begun at offset 0.
+// expected returns the entry with which a log is compared, or nil. A log that this node made just before a
+// crash has no entry, but it began at offset 0.
 func (d *dir) expected(on lines) *logfile.LogEntry {
-	if on.recorded == nil && d.inventory.trusted && on.point == 0 && on.flushed > 0 {
+	if on.recorded == nil && d.inventory.trusted && !d.clean && on.point == 0 {
 		return &logfile.LogEntry{GapsKnown: true}
 	}
 	return on.recorded
