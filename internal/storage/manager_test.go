@@ -30,13 +30,13 @@ func names(t testing.TB, fsys vfs.FS, dir string) (list []string) {
 func TestLogDir(t *testing.T) {
 	o := newLogTest(t, nil)
 	o.write(1, record.BuilderOptions{})
-	if got := fmt.Sprint(names(t, o.mem, "/data")); got != "[.lock .ottla_inventory .ottla_inventory.copy meta.properties t-0]" {
+	if got := fmt.Sprint(names(t, o.mem, "/data")); got != "[.lock .ottla_inventory .ottla_inventory.copy meta.properties ottla_meta.properties t-0]" {
 		t.Error(got)
 	}
 	if err := o.m.Close(42); err != nil {
 		t.Fatal(err)
 	}
-	if got := fmt.Sprint(names(t, o.mem, "/data")); got != "[.kafka_cleanshutdown .lock .ottla_inventory .ottla_inventory.copy meta.properties recovery-point-offset-checkpoint replication-offset-checkpoint t-0]" {
+	if got := fmt.Sprint(names(t, o.mem, "/data")); got != "[.kafka_cleanshutdown .lock .ottla_inventory .ottla_inventory.copy meta.properties ottla_meta.properties recovery-point-offset-checkpoint replication-offset-checkpoint t-0]" {
 		t.Error(got)
 	}
 	for name, want := range map[string]string{
@@ -255,7 +255,7 @@ func TestCreateAndDelete(t *testing.T) {
 		t.Fatal(err)
 	}
 	clone := o.mem.CrashClone(vfs.CrashOptions{})
-	if list := names(t, clone, "/data"); slices.Contains(list, "t-0") || len(list) != 9 {
+	if list := names(t, clone, "/data"); slices.Contains(list, "t-0") || len(list) != 10 {
 		t.Fatal(list)
 	}
 	o.Log = must(o.m.Create(TopicPartition{Topic: "t", TopicID: [16]byte{2}}, o.o.Default, [16]byte{}))(t)
