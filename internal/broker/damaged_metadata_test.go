@@ -276,3 +276,18 @@ func TestLastReplicaInSyncSurvivesDamagedMetadata(t *testing.T) {
 		c.awaitValues("t", "[only on 1]")
 	}, "min.insync.replicas=1")
 }
+
+func TestNewNodeSkipsADamagedSnapshotOfAnother(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(_ *testing.T, c *cluster) {
+		c.stop(1) // so that it does not lead
+		c.start(1)
+		for file := range c.world(1).metadataFiles() {
+			if strings.HasSuffix(file, ".checkpoint") {
+				c.world(1).damageFile(file, "flipped", nil)
+			}
+		}
+		c.own[4] = brokerOnly
+		c.start(4)
+	})
+}
