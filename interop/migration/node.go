@@ -17,6 +17,8 @@ import (
 
 // Node is a folder and a server.properties, and the process that runs on them.
 type Node struct {
+	// Program is the Ottla that Spawn runs; empty means the present one.
+	Program string
 	// Broker is the current or last process; nil before the first.
 	*target.Broker
 
@@ -125,7 +127,7 @@ func (n *Node) spawn(kind target.Kind) (*target.Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	return target.Spawn(binary, "serve", "-c", n.Properties, "--set", "ottla.http.listener="+cmp.Or(strings.TrimPrefix(n.HTTP, "http://"), "none"))
+	return target.Spawn(cmp.Or(n.Program, binary), "serve", "-c", n.Properties, "--set", "ottla.http.listener="+cmp.Or(strings.TrimPrefix(n.HTTP, "http://"), "none"))
 }
 
 // AwaitStart waits until the process says that it has started.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -165,28 +164,12 @@ func upgradeAndRollBack(t *testing.T, released string) {
 	c.underLoad(install(present), func(n *node) { n.follow("Replace a disk") }, install(released))
 }
 
-// releases has the commit of each release that can form a cluster.
-var releases = map[string]string{"0.2.0": "98f4c42", "0.3.0": "79c4b2a", "0.4.0": "ffafd0a7", "0.5.0": "3ef33afb", "0.6.0": "49d59e03", "0.7.0": "b382132e"}
-
 // fromReleases runs a test with the program of each release. The builds end before the clusters start.
 func fromReleases(t *testing.T, test func(t *testing.T, released string), numbers ...string) {
 	if !target.Long() {
 		t.Skip("it builds releases; make test-long runs it")
 	}
 	for _, number := range numbers {
-		t.Run(number, func(t *testing.T) { test(t, buildRelease(t, releases[number])) })
+		t.Run(number, func(t *testing.T) { test(t, target.Release(t, number)) })
 	}
-}
-
-// buildRelease builds the program of a commit of the history.
-func buildRelease(t *testing.T, commit string) string {
-	if exec.Command("git", "cat-file", "-e", commit).Run() != nil {
-		target.Missing(t, "commit "+commit+" in the history; run git fetch --unshallow")
-	}
-	build := exec.Command("sh", "-c", `git -C "$0" archive "$1" | tar x && go build ./cmd/ottla`, must(target.ModuleRoot()), commit)
-	build.Dir = t.TempDir()
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	return filepath.Join(build.Dir, "ottla")
 }
