@@ -66,7 +66,7 @@ func emptyCoverage(p *plan.Plan) map[string]int {
 	}
 	if p.Damage != nil {
 		list(coverage, "", []string{"trimmed-hidden", "false-doubt"})
-		list(coverage, "event:", []string{"victim-leads", "victim-controls", "victim-ended", "repair-reported", "damage-needs-operator"})
+		list(coverage, "event:", []string{"victim-leads", "victim-controls", "victim-ended", "repair-reported"})
 		list(coverage, "operation:", plan.DamageKinds)
 		list(coverage, "damage:", damage.Faults)
 	}

@@ -9,7 +9,6 @@ import (
 	"math"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"ottla/internal/sim/plan"
@@ -89,14 +88,18 @@ func (m *machine) awaitRecorded(o plan.Operation) damage.Files {
 
 // stopFor ends the node as the operation says. clean is false after a crash, and if a shutdown has not ended.
 func (m *machine) stopFor(o plan.Operation) (release func(), clean bool) {
-	release = m.onAll(func(other *machine) func() {
+	// The others end and return at different times. So one that lacks records and metadata may meet the
+	// damaged node before the one that has them.
+	others := m.onAll(func(other *machine) func() {
 		if other == m || o.Kind != plan.DamageLast {
 			return nil
 		}
-		defer other.shutDown()
-		return other.keepDown()
+		start := other.keepDown()
+		other.shutDown()
+		time.Sleep(m.upTo(3 * time.Second))
+		return func() { time.AfterFunc(m.upTo(15*time.Second)*time.Duration(m.rand.IntN(2)), start) }
 	})
-	others, own := release, m.keepDown()
+	own := m.keepDown()
 	switch {
 	case o.Kind == plan.DamageStopped, o.Kind == plan.DamageLast && o.Seed/2%3 > 0:
 		clean = m.shutDown()
@@ -254,11 +257,4 @@ func (m *machine) control() {
 		restore()
 		time.Sleep(time.Second)
 	}
-}
-
-// needsOperator tells whether a node may refuse to start. Without its meta.properties it cannot know
-// that the folder is its own.
-func (m *machine) needsOperator(err error) bool {
-	const file = "meta.properties"
-	return strings.Contains(m.unrepaired, file) && strings.Contains(fmt.Sprint(err), file)
 }

@@ -202,9 +202,6 @@ func (m *machine) exited(p *process, err error) {
 		m.superseded = false
 		m.replaceDisk()
 	case m.restored && errors.Is(err, raft.ErrOutdated):
-	case m.needsOperator(err):
-		m.reach("damage-needs-operator")
-		m.replaceDisk()
 	case m.unrepaired != "": // a repair may need a restart. Endless restarts miss the time for the repair
 		m.reach("victim-ended")
 	case p.hadDiskFault:

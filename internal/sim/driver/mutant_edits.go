@@ -13,6 +13,18 @@ var mutantEdits = []edit{
 		file: "config/dynamic.go", find: `next.inherit(b)`,
 		with: `if len(conflicts) > 0 && mutant.Is("wrong-config-drops-all") { next, _ = b.validTogether(DynamicValues{}) }; @`,
 	},
+	{
+		file: "raft/progress_file.go", find: `case end < needed`,
+		with: `@ && !mutant.Is("damage-short-voter-votes")`,
+	},
+	{
+		file: "replica/doubt.go", find: `trusted := log.EndOffset()`,
+		with: `@; if mutant.Is("damage-short-replica-leads") { return nil }`,
+	},
+	{
+		file: "broker/inventory_mark.go", find: `n.inventoryMark, err = logfile.ReadInventoryMark(n.env.FS, n.static.MetadataLogDir)`,
+		with: `if !mutant.Is("damage-inventory-ignored") { @ }`,
+	},
 	{file: "delay/leader.go", find: `l.backlog.seen >= end`, with: `@ || mutant.Is("delay-passes-open-transactions")`},
 	{file: "broker/wall_clock.go", find: `if n.outdated()`, with: `@ && !mutant.Is("outdated-configs-delete")`},
 	{

@@ -16,6 +16,8 @@ var mutantPlans = map[string]func(*plan.Plan){
 		repeatFault(p, plan.Fault{Kind: plan.Isolate, For: 4 * time.Second, Node: plan.Leader}, 10*time.Second)
 		p.Faults = slices.Insert(p.Faults, 0, plan.Fault{Kind: plan.SlowDisk, At: time.Second, For: p.Duration, Node: plan.All})
 	},
+	"damage-short-replica-leads":     damageLast("partition/N.log", "cut"),
+	"damage-short-voter-votes":       damageLast("metadata/N.log", "cut"),
 	"sync-skips-buffer":              useBuffer("fdatasync"),
 	"syncfs-skips-buffer":            useBuffer("syncfs"),
 	"buffer-frees-later-bytes":       useBuffer("fdatasync"),
@@ -128,5 +130,17 @@ func repeatFault(p *plan.Plan, f plan.Fault, interval time.Duration) {
 	p.Faults, p.Operations, p.Lasting = nil, nil, nil
 	for f.At = time.Second; f.At < p.Duration; f.At += interval {
 		p.Faults = append(p.Faults, f)
+	}
+}
+
+// damageLast gives one kind of file one fault, each time after a stop of all nodes.
+func damageLast(file, fault string) func(*plan.Plan) {
+	return func(p *plan.Plan) {
+		p.Damage, p.Faults, p.Lasting = &plan.Damage{File: file, Fault: fault}, nil, nil
+		p.Settings["log.roll.ms"] = "600000" // so that most cuts hit the last segment
+		delete(p.Settings, "metadata.log.segment.ms")
+		for i := range p.Operations {
+			p.Operations[i].Kind = plan.DamageLast
+		}
 	}
 }
