@@ -78,6 +78,9 @@ func (c *Cleaner) clean(t cleanable) (*cleanPass, error) {
 	if err := l.checkComplete(t.end); err != nil {
 		return nil, err
 	}
+	if err := l.dir.record(); err != nil { // the inventory must not have the sizes of segments that change
+		return nil, err
+	}
 	now, _ := c.currentSettings()
 	p := &cleanPass{
 		Cleaner: c, cleanable: t, config: l.Config(), nowMs: l.env.nowMs(),

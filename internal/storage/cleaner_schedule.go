@@ -199,6 +199,7 @@ func (c *Cleaner) once(skip map[*Log]bool) (passed, more bool, err error) {
 		l.mu.Lock()
 		l.cleaning = false
 		l.mu.Unlock()
+		l.dir.unrecorded.Store(true)
 	}()
 	if t, err = c.bounded(t); err != nil || t.dirtyBytes == 0 || !l.beginPass(t.end) {
 		skip[l] = true

@@ -49,7 +49,7 @@ type dir struct {
 	subsets [numSubsets]members
 	// deleting counts the logs whose first segments are being removed.
 	deleting atomic.Int32
-	// unrecorded is true if a log has got its folder since recordNew last ran.
+	// unrecorded is true if a log has got its folder, or was compacted, since recordNew last ran.
 	unrecorded atomic.Bool
 	// tell is called once, under mu, when the dir fails. It must not wait.
 	tell func(error)

@@ -30,6 +30,16 @@ func (l *Log) entry() (logfile.LogEntry, bool) {
 		}
 	}
 	e.Aborts = l.abortSpans()
+	if l.cleaned > 0 && !l.cleaning {
+		n := floor(l.segments, l.cleaned)
+		e.CompactedBelow = l.segments[n].base
+		for _, s := range l.segments[min(n, floor(l.segments, l.start)):n] {
+			e.CompactedBytes += s.size
+		}
+	}
+	if l.uncompacted && l.doubts != nil { // so that the next start finds it again
+		e.CompactedBelow, e.CompactedBytes = l.end, 0
+	}
 	return e, true
 }
 
@@ -37,7 +47,7 @@ func (l *Log) entry() (logfile.LogEntry, bool) {
 // but their segments and the epochs without records may differ.
 func (f *Future) entry() logfile.LogEntry {
 	e, _ := f.source.entry()
-	e.Segments, e.Epochs, e.Newest = 0, nil, logfile.TimeEntry{}
+	e.Segments, e.Epochs, e.Newest, e.CompactedBelow = 0, nil, logfile.TimeEntry{}, 0
 	f.copy.mu.Lock()
 	defer f.copy.mu.Unlock()
 	e.Gaps, e.Aborts = mergeSpans(slices.Concat(e.Gaps, f.copy.gaps)), mergeSpans(slices.Concat(e.Aborts, f.copy.abortSpans()))

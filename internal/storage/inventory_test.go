@@ -263,6 +263,24 @@ func TestGapsOfAnotherProgramAreRecorded(t *testing.T) {
 	}
 }
 
+func TestSegmentOfBeforeACompactionRaisesADoubt(t *testing.T) {
+	c := newCleanTest(t, func(o *Options) { o.InventoryMark = testMark })
+	c.put(record.BuilderOptions{}, kv("key", "deleted"))
+	c.put(record.BuilderOptions{}, kv("key", "new"))
+	c.roll()
+	c.settled()
+	name := logfile.SegmentName(0, logfile.LogSuffix)
+	older := must(vfs.ReadFile(c.mem, filepath.Join(folderPath, name)))(t)
+	c.clean(1)
+	c.restartWithDoubt(true, -1)
+	c.down(true)
+	c.edit(name, func([]byte) []byte { return older })
+	c.check(c.up())
+	c.restartWithDoubt(false, 0)
+	c.check(errors.Join(c.TruncateTo(0), c.EndDoubt()))
+	c.restartWithDoubt(false, -1)
+}
+
 func TestInventoryIsRewrittenWhenItHasGrown(t *testing.T) {
 	u := newUsedDir(t, false)
 	d := u.m.dirs[0]

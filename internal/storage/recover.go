@@ -629,6 +629,9 @@ func (r *recovery) finish() error {
 	if err := r.settleEnd(); err != nil {
 		return err
 	}
+	if err := r.compareCompaction(); err != nil {
+		return err
+	}
 	if l.end < l.start {
 		if err := r.restartAt(l.start); err != nil {
 			return err

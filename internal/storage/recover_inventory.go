@@ -153,6 +153,17 @@ func (r *recovery) compareStart() bool {
 	return true
 }
 
+// compareCompaction raises a doubt about the whole log if it has segments of before a compaction. Each
+// replica compacts by itself, so only a complete copy of another replica can replace them.
+func (r *recovery) compareCompaction() error {
+	l := r.log
+	if r.recorded == nil || !r.recorded.Uncompacted(r.folder) {
+		return nil
+	}
+	l.uncompacted = true
+	return l.raiseDoubt(Doubt{File: l.path, Reason: "its segments are larger than compaction has left them, so deleted keys may have returned", Intact: l.start})
+}
+
 // compareSegments leaves the closed segments to Log.survey, unless the inventory knows them as they are.
 func (r *recovery) compareSegments() {
 	l := r.log

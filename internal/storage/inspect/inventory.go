@@ -37,7 +37,7 @@ func (v *verifier) readInventory(dir string) error {
 }
 
 func (v *verifier) reportFile(name, message string) error {
-	return v.report(Problem{File: name, Invariant: "P15", Segment: -1, Offset: -1, Pos: -1, Message: message})
+	return v.report(Problem{File: name, Invariant: "P17", Segment: -1, Offset: -1, Pos: -1, Message: message})
 }
 
 // recordedTopicID compares partition.metadata with the inventory.
@@ -75,6 +75,11 @@ func (p *partitionCheck) compareRecorded(localStart int64) error {
 			if err != nil {
 				return err
 			}
+		}
+	}
+	if e.Uncompacted(p.folder) {
+		if err := p.reportFile(p.path, "its segments are larger than compaction has left them"); err != nil {
+			return err
 		}
 	}
 	if !e.HasEpochs(found, start, p.clean) {

@@ -78,7 +78,7 @@ const defaultProblems = 1000
 //	            compacted part are within the log; after a clean stop the
 //	            recovery point is the log end, and the first leader epoch
 //	            begins at the log start
-//	inventory   P15: the checksums of the small files, and each log's topic id,
+//	inventory   P17: the checksums of the small files, and each log's topic id,
 //	            start, end, gaps and leader epochs
 //
 // Checks on a compacted log are weaker. A snapshot may refer to removed batches, and a

@@ -8,8 +8,8 @@ import (
 // LogEntry is what the inventory knows of one log. It has only what the batches cannot show, and what
 // tells where to look: everything else is checked against the batches.
 //
-// It is encoded as the topic id with its length, and then varints: Start, End, Cleaned, Newest, Segments,
-// GapsKnown, and the three lists, each as its length and its pairs.
+// It is encoded as the topic id with its length, and then varints: Start, End, Cleaned, CompactedBelow,
+// CompactedBytes, Newest, Segments, GapsKnown, and the three lists, each as its length and its pairs.
 type LogEntry struct {
 	TopicID [16]byte
 	// Start is the log start offset. The log has no gap from there to End, except for Gaps and evicted records.
@@ -18,6 +18,9 @@ type LogEntry struct {
 	End int64
 	// Cleaned is the offset below which the log is compacted, or NoOffset.
 	Cleaned int64
+	// CompactedBytes is the size of the compacted segments between Start and CompactedBelow. Both are 0
+	// during a compaction.
+	CompactedBelow, CompactedBytes int64
 	// Newest is the largest timestamp of the last segment, if its batch is below End. Otherwise it is zero.
 	Newest TimeEntry
 	// Segments is a hash of the names and sizes of the closed segments and their indexes. It is 0 unless
@@ -39,7 +42,8 @@ func (e *LogEntry) Append(b []byte) []byte {
 	if e.GapsKnown {
 		known = 1
 	}
-	b = appendVarints(appendCounted(b, e.TopicID[:]), e.Start, e.End, e.Cleaned, e.Newest.Timestamp, e.Newest.Offset, int64(e.Segments), known)
+	b = appendVarints(appendCounted(b, e.TopicID[:]), e.Start, e.End, e.Cleaned, e.CompactedBelow, e.CompactedBytes)
+	b = appendVarints(b, e.Newest.Timestamp, e.Newest.Offset, int64(e.Segments), known)
 	for _, list := range [][]Span{e.Gaps, e.Aborts} {
 		b = appendVarints(b, int64(len(list)))
 		for _, s := range list {
@@ -61,8 +65,8 @@ func (v *Inventory) Entry(key PartitionKey) *LogEntry {
 	}
 	e := new(LogEntry)
 	copy(e.TopicID[:], r.counted())
-	e.Start, e.End, e.Cleaned, e.Newest = r.next(), r.next(), r.next(), TimeEntry{r.next(), r.next()}
-	e.Segments, e.GapsKnown = uint64(r.next()), r.next() == 1
+	e.Start, e.End, e.Cleaned, e.CompactedBelow, e.CompactedBytes = r.next(), r.next(), r.next(), r.next(), r.next()
+	e.Newest, e.Segments, e.GapsKnown = TimeEntry{r.next(), r.next()}, uint64(r.next()), r.next() == 1
 	for _, list := range []*[]Span{&e.Gaps, &e.Aborts} {
 		for range r.count() {
 			*list = append(*list, Span{r.next(), r.next()})
@@ -84,6 +88,18 @@ func (e *LogEntry) HasEpochs(found []EpochEntry, from int64, cleanStop bool) boo
 		from = max(from, found[0].Start)
 	}
 	return len(e.Epochs) == 0 || slices.Equal(EpochsBetween(found, from, e.End), EpochsBetween(e.Epochs, from, e.End))
+}
+
+// Uncompacted tells whether the segments of a folder are larger than compaction has left them. They are
+// then an older copy, which may have values whose tombstones are gone.
+func (e *LogEntry) Uncompacted(f Folder) bool {
+	var size int64
+	for i, base := range f.Bases {
+		if base < e.CompactedBelow && (i+1 == len(f.Bases) || f.Bases[i+1] > e.Start) {
+			size += f.Sizes[SegmentName(base, LogSuffix)]
+		}
+	}
+	return size > e.CompactedBytes
 }
 
 // Covers tells whether spans, which are sorted by From, contain all offsets in [from, to).
