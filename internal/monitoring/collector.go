@@ -190,9 +190,7 @@ func (c *Collector) collect(out output) {
 	if n.Findings != nil {
 		s.findings(n.Findings())
 	}
-	if n.Repairs != nil {
-		s.repairs()
-	}
+	s.repairs()
 	if n.Budgets != nil {
 		s.budgets(n.Budgets())
 	}

@@ -2,6 +2,9 @@ package monitoring
 
 // repairs are the series of the damaged files that the node has found.
 func (s *scrape) repairs() {
+	if s.Repairs == nil {
+		return
+	}
 	count, latest := s.Repairs.Read()
 	s.counter("ottla_file_repairs_total", "Damaged files that the node has found since its start.", count)
 	for _, r := range latest {
