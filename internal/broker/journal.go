@@ -37,6 +37,9 @@ func (n *Node) replicated() bool {
 // othersHaveAll tells whether each partition of a broker has another replica in the ISR or the ELR,
 // and would be elected by the length of its log. Otherwise the broker may lead without its last records.
 func othersHaveAll(img *metadata.Image, broker int32) bool {
+	if controller.HasKafkaController(img) {
+		return false
+	}
 	other := func(id int32) bool { return id != broker }
 	for t := range img.Topics() {
 		for p := range t.Partitions() {

@@ -31,6 +31,16 @@ func KafkaBrokers(img *metadata.Image, self int32) (ids []int32) {
 	return ids
 }
 
+// HasKafkaController tells whether Apache Kafka has registered a controller. It may have been removed since.
+func HasKafkaController(img *metadata.Image) bool {
+	for _, c := range img.Controllers() {
+		if !slices.ContainsFunc(c.Features, func(f metadata.ControllerFeature) bool { return f.Name == FeatureTopicDurability }) {
+			return true
+		}
+	}
+	return false
+}
+
 // sessionTimeout is longer for Apache Kafka, whose heartbeats are by default as far apart as
 // Ottla's sessions are long.
 func (c *Controller) sessionTimeout(broker int32) time.Duration {

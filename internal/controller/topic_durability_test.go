@@ -75,3 +75,13 @@ func TestTopicDurabilityOfAnEarlierRelease(t *testing.T) {
 		t.Errorf("durable: %t, and the earlier release %t", current, earlier)
 	}
 }
+
+func TestHasKafkaController(t *testing.T) {
+	ottla := &metadata.RegisterControllerRecord{ControllerID: 7, Features: []metadata.ControllerFeature{{Name: FeatureTopicDurability}}}
+	if HasKafkaController(durabilityView(t, 1, ottla).img) {
+		t.Error("a controller of Ottla counts as Kafka")
+	}
+	if !HasKafkaController(durabilityView(t, 1, ottla, &metadata.RegisterControllerRecord{ControllerID: 8}).img) {
+		t.Error("a controller without Ottla's features does not count as Kafka")
+	}
+}
