@@ -64,6 +64,8 @@ func Dump(name string, o DumpOptions, emit func(DumpLine) error) error {
 		d.base = offset
 	}
 	switch {
+	case logfile.InventoryMarkID(filepath.Base(name)) != 0:
+		return emit(DumpLine{"inventory mark", -1, []DumpField{{"id", fmt.Sprintf("%016x", logfile.InventoryMarkID(filepath.Base(name)))}}})
 	case strings.HasPrefix(base, logfile.JournalFile):
 		return d.journal()
 	case strings.HasSuffix(base, ".checkpoint") || strings.HasSuffix(base, ".checkpoint.part"):
