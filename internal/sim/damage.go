@@ -19,7 +19,7 @@ import (
 )
 
 // recordedWithin is the time in which a running node must note what it has flushed.
-const recordedWithin = 12 * time.Second
+const recordedWithin = 3 * time.Second
 
 // damageFiles stops the node, damages a file, and waits until the node has repaired itself. The node then
 // leads, so that clients and the other nodes depend on its files.
@@ -156,10 +156,12 @@ func detectable(c damage.Change, fault damage.Fault, files, recorded damage.File
 		case path.Ext(name) == logfile.LogSuffix && len(was) > 0:
 			onlyTail = true
 			hitsRecorded = hitsRecorded || commonPrefix(was, is) < commonPrefix(was, recorded[name])
-		case path.Base(name) == logfile.JournalFile:
-			onlyTail = fault == damage.OlderFile || fault == damage.Flip && commonPrefix(was, is) >= logfile.JournalBlock
-		case path.Base(name) == "quorum-state" && fault == damage.OlderFile:
-			onlyTail, hitsRecorded = true, bytes.Equal(was, recorded[name])
+		case path.Base(name) == logfile.JournalFile && fault == damage.Flip:
+			block := commonPrefix(was, is) / logfile.JournalBlock * logfile.JournalBlock // the journal is a ring
+			old := recorded[name][min(block, len(recorded[name])):]
+			onlyTail, hitsRecorded = true, commonPrefix(was[block:], old) >= logfile.JournalBlock
+		case (path.Base(name) == "quorum-state" || path.Base(name) == logfile.JournalFile) && fault == damage.OlderFile:
+			onlyTail, hitsRecorded = true, recorded[name] != nil && !bytes.Equal(is, recorded[name])
 		}
 	}
 	return !onlyTail || hitsRecorded

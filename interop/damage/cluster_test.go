@@ -62,6 +62,7 @@ func (c *cluster) check(err error) {
 func newCluster(t *testing.T) *cluster {
 	c := &cluster{t: t, want: map[string]map[int64]string{}, Cluster: migration.New(t, migration.Options{Combined: 3, Set: []string{
 		"min.insync.replicas=2", "log.index.interval.bytes=100", "log.initial.task.delay.ms=0", "log.retention.check.interval.ms=300", "log.cleaner.backoff.ms=300",
+		"ottla.journal.bytes=262144",
 		"log.segment.delete.delay.ms=0", "broker.session.timeout.ms=4000", "broker.heartbeat.interval.ms=500", "metadata.log.max.record.bytes.between.snapshots=5000",
 	}})}
 	c.Start(migration.Ottla, c.Nodes...)

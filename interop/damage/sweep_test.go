@@ -67,8 +67,8 @@ func listKinds(t *testing.T) (killed, stopped map[string][]string) {
 	c.Stop(c.Nodes[1])
 	c.Kill(c.Nodes[0])
 	killed, stopped = c.read(c.Nodes[0]).ByKind(), c.read(c.Nodes[1]).ByKind()
-	for _, known := range []string{"partition/N.txnindex", "metadata/N-N.checkpoint", "log-start-offset-checkpoint"} {
-		if stopped[known] == nil {
+	for _, known := range []string{"partition/N.txnindex", "metadata/N-N.checkpoint", "log-start-offset-checkpoint", ".ottla_journal"} {
+		if killed[known] == nil {
 			t.Fatalf("the folder is not used enough: it has no %s", known)
 		}
 	}
@@ -86,7 +86,11 @@ func (c *cluster) try(r *rand.Rand, kind string, fault damage.Fault, stop string
 	victim, healthy := c.Nodes[0], c.Nodes[1:]
 	var older damage.Files
 	if fault == damage.OlderFile || fault == damage.OlderFolder {
-		c.Stop(victim)
+		if stop == "kill" { // some files exist only while a node runs
+			c.Kill(victim)
+		} else {
+			c.Stop(victim)
+		}
 		older = c.read(victim)
 		c.Start(migration.Ottla, victim)
 		c.lead(victim)

@@ -16,6 +16,7 @@ var mutantPlans = map[string]func(*plan.Plan){
 		repeatFault(p, plan.Fault{Kind: plan.Isolate, For: 4 * time.Second, Node: plan.Leader}, 10*time.Second)
 		p.Faults = slices.Insert(p.Faults, 0, plan.Fault{Kind: plan.SlowDisk, At: time.Second, For: p.Duration, Node: plan.All})
 	},
+	"damage-inventory-ignored":       damageLast("log-start-offset-checkpoint", "flip"),
 	"damage-short-replica-leads":     damageLast("partition/N.log", "cut"),
 	"damage-short-voter-votes":       damageLast("metadata/N.log", "cut"),
 	"sync-skips-buffer":              useBuffer("fdatasync"),
