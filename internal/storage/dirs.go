@@ -49,6 +49,8 @@ type dir struct {
 	subsets [numSubsets]members
 	// deleting counts the logs whose first segments are being removed.
 	deleting atomic.Int32
+	// sequence is that of the inventory, for the other dirs.
+	sequence atomic.Int64
 	// unrecorded is true if a log has got its folder, or was compacted, since recordNew last ran.
 	unrecorded atomic.Bool
 	// tell is called once, under mu, when the dir fails. It must not wait.

@@ -38,6 +38,8 @@ type inventory struct {
 	logfile.Inventory
 	// trusted is true if the inventory was valid at the start.
 	trusted bool
+	// found is its Sequence at the start.
+	found int64
 	// loaded is true once all logs are open. Until then their entries do not change.
 	loaded bool
 	// sizes are the sizes of the two copies. A copy with size 0 must be rewritten.
@@ -80,7 +82,8 @@ func (d *dir) readInventory() (damaged []string, _ error) {
 		return nil, err
 	}
 	v := &d.inventory
-	*v = inventory{Inventory: s.Inventory, trusted: s.Valid, sizes: [2]int64{s.Size, s.Size}}
+	*v = inventory{Inventory: s.Inventory, trusted: s.Valid, found: s.Sequence, sizes: [2]int64{s.Size, s.Size}}
+	d.sequence.Store(v.Sequence)
 	v.Files = map[string]logfile.FileSums{}
 	for name, sum := range s.Sums {
 		if slices.Contains(s.Damaged, name) {
@@ -183,7 +186,7 @@ func (d *dir) changedEntries() map[logfile.PartitionKey][]byte {
 // writeInventory durably adds a frame to both copies.
 func (d *dir) writeInventory(changes map[logfile.PartitionKey][]byte, files map[string]logfile.FileSums) error {
 	v := &d.inventory
-	change := logfile.Inventory{ID: d.manager.inventoryID, Sequence: v.Sequence + 1, Files: files, Logs: changes}
+	change := logfile.Inventory{ID: d.manager.inventoryID, Sequence: v.Sequence + 1, Dirs: d.otherSequences(), Files: files, Logs: changes}
 	frame, sizes := change.Frame(), v.sizes
 	var whole []byte
 	v.outdated = true // a failure may leave the frame in one copy
@@ -218,6 +221,7 @@ func (d *dir) writeInventory(changes map[logfile.PartitionKey][]byte, files map[
 	change.Files = v.Files
 	v.Apply(change)
 	v.sizes, v.outdated = sizes, false
+	d.sequence.Store(v.Sequence)
 	return nil
 }
 

@@ -281,6 +281,39 @@ func TestSegmentOfBeforeACompactionRaisesADoubt(t *testing.T) {
 	c.restartWithDoubt(false, -1)
 }
 
+func TestOlderCopyOfOneLogDirLeavesTheISRs(t *testing.T) {
+	var repaired []string
+	mem := vfs.NewMem()
+	o := testOptions(mem)
+	o.Dirs, o.InventoryMark = []string{"/a", "/b"}, testMark
+	o.OnRepair = func(file, _ string) { repaired = append(repaired, file) }
+	run := func() (lost bool) {
+		m := openManager(t, o)
+		lost = m.RecordsLost()
+		m.LossReported()
+		if err := m.Close(1); err != nil {
+			t.Fatal(err)
+		}
+		return lost
+	}
+	run()
+	older := mem.CrashClone(vfs.CrashOptions{KeepProbability: 1})
+	if run() || run() || len(repaired) > 0 {
+		t.Fatalf("without damage the repairs are %v", repaired)
+	}
+	for _, name := range names(t, older, "/b") {
+		if err := writeFile(mem, "/b/"+name, must(vfs.ReadFile(older, "/b/"+name))(t)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if problems := must(inspect.Verify("/b", inspect.VerifyOptions{FS: mem, OtherDirs: o.Dirs}))(t); len(problems) != 1 {
+		t.Errorf("Verify finds %v", problems)
+	}
+	if !run() || run() || !slices.Equal(repaired, []string{"/b"}) {
+		t.Errorf("the repairs are %v", repaired)
+	}
+}
+
 func TestInventoryIsRewrittenWhenItHasGrown(t *testing.T) {
 	u := newUsedDir(t, false)
 	d := u.m.dirs[0]

@@ -29,6 +29,8 @@ type Manager struct {
 	// interrupted lists the moves that the last stop has interrupted. It does not change after open.
 	interrupted []Move
 	mark        incompleteMark
+	// compared is true once findOlderDirs has run.
+	compared bool
 	// inventoryID is the id of the inventories of all dirs. It does not change after open.
 	inventoryID uint64
 	// bufferAllowed is true if appends may wait in the buffer; see AllowBuffer.
@@ -109,6 +111,7 @@ func (m *Manager) open(ctx context.Context) error {
 	if len(m.dirs) == 0 {
 		return fmt.Errorf("no log dir can be opened: %w", m.offlineError())
 	}
+	m.findOlderDirs()
 	errs := make([]error, len(m.dirs))
 	parallel(len(m.dirs), len(m.dirs), func(i int) { errs[i] = m.loadDir(ctx, m.dirs[i]) })
 	if err := errors.Join(errs...); err != nil {

@@ -23,6 +23,8 @@ type verifyFlags struct {
 	limit       int
 	// metadataDir is the argument that has the metadata log, if exactly one has.
 	metadataDir string
+	// dirs are all arguments.
+	dirs []string
 }
 
 func storageVerify(app *cli.App) *cobra.Command {
@@ -87,8 +89,8 @@ func verify(app *cli.App, fsys vfs.FS, dirs []string, f *verifyFlags) error {
 		_, err := fsys.Stat(filepath.Join(dir, raft.TopicPartition))
 		return err != nil
 	})
-	if len(withMetadata) == 1 {
-		f.metadataDir = withMetadata[0]
+	if len(withMetadata) == 1 { // otherwise they belong to several nodes
+		f.metadataDir, f.dirs = withMetadata[0], dirs
 	}
 	for _, dir := range dirs {
 		v := verified{Dir: dir, Problems: []problemOfFile{}}
@@ -131,7 +133,7 @@ func verifyDir(fsys vfs.FS, codecs *record.Codecs, dir string, f *verifyFlags) (
 		return nil, err
 	}
 	defer unlock()
-	problems, err := inspect.Verify(dir, inspect.VerifyOptions{FS: fsys, Codecs: codecs, Headers: f.skipRecords, Limit: f.limit, MetadataDir: f.metadataDir})
+	problems, err := inspect.Verify(dir, inspect.VerifyOptions{FS: fsys, Codecs: codecs, Headers: f.skipRecords, Limit: f.limit, MetadataDir: f.metadataDir, OtherDirs: f.dirs})
 	if err != nil || len(problems) >= f.limit {
 		return problems, err
 	}

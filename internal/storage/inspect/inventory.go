@@ -23,6 +23,9 @@ func (v *verifier) readInventory(dir string) error {
 		return err
 	}
 	v.inventory = stored.Inventory
+	if err := v.compareWithOtherDirs(dir, stored, mark); err != nil {
+		return err
+	}
 	for _, name := range stored.Damaged {
 		why := "it does not have the checksum that the inventory has for it"
 		if slices.Contains(logfile.InventoryFiles[:], name) {
@@ -34,6 +37,17 @@ func (v *verifier) readInventory(dir string) error {
 	}
 	_, err = logfile.ReadOffsets(v.FS, filepath.Join(dir, logfile.FlushedFile))
 	return v.unreadable(filepath.Join(dir, logfile.FlushedFile), err)
+}
+
+func (v *verifier) compareWithOtherDirs(dir string, stored logfile.StoredInventory, mark logfile.InventoryMark) error {
+	meta, _ := logfile.ReadMetaProperties(v.FS, dir) // identity reports the error
+	for _, name := range v.OtherDirs {
+		other, _ := logfile.ReadInventory(v.FS, name, mark) // the check of that dir reports the error
+		if stored.Valid && stored.Sequence < other.Dirs[logfile.FormatID(meta.DirectoryID)] {
+			return v.reportFile(dir, "it is an older copy, as the inventory of "+name+" shows")
+		}
+	}
+	return nil
 }
 
 func (v *verifier) reportFile(name, message string) error {

@@ -55,6 +55,8 @@ type VerifyOptions struct {
 	// MetadataDir is the node's metadata.log.dir, if that is not the dir to verify. It tells whether
 	// the inventory is valid.
 	MetadataDir string
+	// OtherDirs are the node's other log dirs, whose inventories show whether this one is an older copy.
+	OtherDirs []string
 	// Limit is the number of problems after which Verify stops. 0 means 1,000.
 	Limit int
 }

@@ -24,14 +24,17 @@ var InventoryFiles = [2]string{".ottla_inventory", ".ottla_inventory.copy"}
 //	4  CRC-32C  uint32  of those bytes
 //	8  version  int8    0
 //
-// Varints follow: ID, Sequence, the number of files and each file, and then each log. A file is its
-// name, Old and New. A log is its topic, its partition and its entry. Names and entries begin with
+// Varints follow: ID, Sequence, the lists of the other dirs and of the files, and then each log. A dir is its
+// id and its sequence. A file is its name, Old and New. A log is its topic, its partition and its entry. Names and entries begin with
 // their length, and an empty entry removes the log.
 type Inventory struct {
 	// ID must be in the name of the mark in the metadata folder; see InventoryMark.
 	ID uint64
 	// Sequence counts the changes that have reached both copies.
 	Sequence int64
+	// Dirs has the Sequence that each other log dir of the node had reached, by its id as text. A dir
+	// that is replaced by an older copy takes its own inventory back with it.
+	Dirs map[string]int64
 	// Files has the checksums of the log dir's small files, by name.
 	Files map[string]FileSums
 	// Logs has the encoded LogEntry of each log.
@@ -54,7 +57,11 @@ const frameHeaderLen = 8
 
 // Frame returns the inventory as one frame.
 func (v *Inventory) Frame() []byte {
-	b := appendVarints(make([]byte, frameHeaderLen+1), int64(v.ID), v.Sequence, int64(len(v.Files)))
+	b := appendVarints(make([]byte, frameHeaderLen+1), int64(v.ID), v.Sequence, int64(len(v.Dirs)))
+	for _, id := range slices.Sorted(maps.Keys(v.Dirs)) {
+		b = appendVarints(appendCounted(b, id), v.Dirs[id])
+	}
+	b = appendVarints(b, int64(len(v.Files)))
 	for _, name := range slices.Sorted(maps.Keys(v.Files)) {
 		b = appendVarints(appendCounted(b, name), v.Files[name].Old, v.Files[name].New)
 	}
@@ -68,7 +75,7 @@ func (v *Inventory) Frame() []byte {
 
 // Apply adds a later frame.
 func (v *Inventory) Apply(frame Inventory) {
-	v.ID, v.Sequence, v.Files = frame.ID, frame.Sequence, frame.Files
+	v.ID, v.Sequence, v.Dirs, v.Files = frame.ID, frame.Sequence, frame.Dirs, frame.Files
 	if v.Logs == nil {
 		v.Logs = make(map[PartitionKey][]byte, len(frame.Logs))
 	}
@@ -104,7 +111,11 @@ func DecodeInventory(data []byte) (v Inventory, size int64) {
 
 func decodeFrame(body []byte) (Inventory, bool) {
 	r := varints{rest: body}
-	v := Inventory{ID: uint64(r.next()), Sequence: r.next(), Files: map[string]FileSums{}, Logs: map[PartitionKey][]byte{}}
+	v := Inventory{ID: uint64(r.next()), Sequence: r.next(), Dirs: map[string]int64{}, Files: map[string]FileSums{}, Logs: map[PartitionKey][]byte{}}
+	for range r.count() {
+		id := string(r.counted())
+		v.Dirs[id] = r.next()
+	}
 	for range r.count() {
 		name := string(r.counted())
 		v.Files[name] = FileSums{r.next(), r.next()}
@@ -154,7 +165,7 @@ func ReadInventory(fsys vfs.FS, dir string, mark InventoryMark) (s StoredInvento
 	// Without a metadata folder, only the files themselves can show that another program was here.
 	s.Valid = s.ID != 0 && (mark.Folder && mark.ID == s.ID || !mark.Folder && len(s.Damaged) == 0)
 	if !s.Valid {
-		s.Files, s.Logs, s.Size, s.Damaged = nil, nil, 0, nil
+		s.Dirs, s.Files, s.Logs, s.Size, s.Damaged = nil, nil, nil, 0, nil
 	} else if lagging != "" {
 		s.Damaged = append(s.Damaged, lagging)
 	}
