@@ -370,7 +370,7 @@ func (l *loading) open(open func(storage.LogOptions) (segmentLog, error)) error 
 // dropWrongTopicID removes a partition.metadata with another topic id, which align then writes again.
 func (l *loading) dropWrongTopicID() error {
 	if id, err := logfile.ReadPartitionMetadata(l.fs, l.folder); err != nil || id == metadataTopicID {
-		return nil // storage.Log handles a file that it cannot read
+		return nil //nolint:nilerr // storage.Log handles a file that it cannot read
 	}
 	file := filepath.Join(l.folder, logfile.PartitionMetadataFile)
 	l.repaired(file, "it has a wrong topic id, and is written again")

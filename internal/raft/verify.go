@@ -71,7 +71,7 @@ func (v *verifier) start() error {
 	dir := filepath.Dir(v.folder)
 	meta, err := logfile.ReadMetaProperties(v.fs, dir)
 	if err != nil || len(v.problems) > 0 {
-		return nil // inspect.Verify reports the error
+		return nil //nolint:nilerr // inspect.Verify reports the error
 	}
 	self := ReplicaKey{meta.NodeID, meta.DirectoryID}
 	if err = Survey(v.fs, dir, self, v.codecs).Err; isCorrupt(err) && readOwnProgress(v.fs, dir, self) != (ownProgress{}) {
