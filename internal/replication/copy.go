@@ -111,7 +111,7 @@ type copier struct {
 	// move and throttle are nil for a repair.
 	move     *replica.Move
 	throttle *replica.Throttle
-	// borrowsAll is true once a compacted log was unreadable. The copy then takes all records from
+	// borrowsAll is true once a compacted log was unreadable, or a log had foreign batches. The copy then takes all records from
 	// another replica. Each replica compacts by itself, so a mix of two logs could have a value without
 	// its tombstone.
 	borrowsAll bool
@@ -189,6 +189,10 @@ func (c *copier) fill(f *storage.Future, end int64) error {
 		return f.Restart()
 	}
 	err := c.borrow(f.EndOffset(), f.Fill)
+	if errors.Is(err, storage.ErrOtherBatches) && !c.borrowsAll {
+		c.borrowsAll = true
+		return f.Restart()
+	}
 	if err != nil && c.mayGiveUp(err) {
 		return c.giveUp(f, end)
 	}

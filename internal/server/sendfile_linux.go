@@ -42,6 +42,7 @@ func (c *conn) sendfile(source api.Source, fd uintptr, pos int64) error {
 		case failed != nil:
 			return c.unwritten(fmt.Errorf("sendfile: %w", failed))
 		case sent == 0:
+			_, _ = source.ReadAt(make([]byte, 1), int64(source.Len()-n)) // its failure tells the log that the file is short
 			return violation("records end %d bytes early", n)
 		}
 		c.touch()

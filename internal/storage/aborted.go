@@ -128,11 +128,14 @@ func (l *Log) abortedTxns(from, upTo int64) ([]logfile.AbortedTxn, error) {
 			}
 			done = done || t.LastStable >= upTo
 		})
-		if err != nil || done {
+		if err != nil {
 			return found, err
 		}
+		if done {
+			break
+		}
 	}
-	return found, nil
+	return found, l.undecidedIn(from, upTo)
 }
 
 // foreignTxns records the verification of transaction index entries that another process
@@ -188,6 +191,7 @@ type txnPlan struct {
 	foreign            foreignTxns
 	earlier            []*segment
 	evicted, compacted bool
+	short              bool  // the segment has lost its last batches
 	below              int64 // upper limit of offsets, excluded
 	epoch              int32 // the latest epoch
 	generation         uint64
@@ -275,11 +279,12 @@ func (l *Log) verifyForeignTxns(p *txnPlan) error {
 		return bad
 	}
 	if made, err = l.foldAborted(p, start, true); err != nil {
+		_ = l.noteCorrupt(p.s, err, p.generation) // the reader gets the first error
 		return err
 	}
 	p.foreign.wrong, p.foreign.instead = true, made
 	undamaged := func(t, stored logfile.AbortedTxn) bool { return t.StoredAs(stored, p.below) }
-	if p.foreign.damaged = !p.compacted && (exact || len(made) > len(inFile)) && !slices.EqualFunc(made, inFile, undamaged); p.foreign.damaged {
+	if p.foreign.damaged = !p.compacted && !p.short && (exact || len(made) > len(inFile)) && !slices.EqualFunc(made, inFile, undamaged); p.foreign.damaged {
 		l.env.repaired(p.s.txns.File.Path(), "it did not have the aborted transactions of its segment, so the node uses the batches, and writes it again at its next stop")
 	}
 	return nil
@@ -363,19 +368,37 @@ func (l *Log) foldAborted(p *txnPlan, start []logfile.Producer, check bool) (mad
 		b := scan.Header
 		p.compacted = p.compacted || b.BaseOffset() > next || b.Count() <= b.LastOffsetDelta() || b.HasDeleteHorizon()
 		next = b.NextOffset()
-		if !b.HasProducer() || b.IsControl() && end == nil || b.BaseOffset() >= p.foreign.end {
+		if !b.HasProducer() || b.IsControl() && end == nil {
 			continue
 		}
 		done, lastStable, ended := state.Apply(b, end, timestamp)
 		state.Replicated(math.MaxInt64)
-		if ended && done.Aborted {
+		if ended && done.Aborted && b.BaseOffset() < p.foreign.end {
 			made = append(made, logfile.AbortedTxn{ProducerID: done.ProducerID, First: done.First, Last: done.Last, LastStable: lastStable})
 		}
 	}
 	if scan.Err != nil {
 		return nil, l.scanFailed(p.s, &scan)
 	}
-	return made, nil
+	return made, l.checkShort(p, next, &state)
+}
+
+// checkShort looks for missing records after the last batch of a segment, which ends at end. They may
+// include the marker of a transaction that state has as open.
+func (l *Log) checkShort(p *txnPlan, end int64, state *logfile.Producers) error {
+	if end >= p.below {
+		return nil
+	}
+	if _, err := l.learnGap(p.s, end, p.generation); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if at, _ := l.damageAt(end); at != nil && l.generation == p.generation {
+		p.short = true
+		at.noteOpen(state)
+	}
+	return nil
 }
 
 // checkWhole verifies the current batch of a scan over a segment.

@@ -224,10 +224,9 @@ func (l *Log) retireFolder(suffix string) (trashItem, error) {
 	}
 	path := d.retiredPath(l.tp, suffix)
 	err := d.env.fs.Rename(l.path, path)
-	if l.unmade {
-		err = vfs.IgnoreNotExist(err) // the failed attempt created nothing
-	}
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) { // a failed attempt created nothing, or somebody has removed the folder
+		return trashItem{}, nil
+	} else if err != nil {
 		return trashItem{}, d.fail(err)
 	}
 	if suffix == logfile.StrayDirSuffix {

@@ -26,11 +26,34 @@ type Damage struct {
 	// is left.
 	End    int64
 	Reason string
+
+	// undecided is how many offsets before From the oldest open transaction began, or 0. Its marker may be
+	// among the missing records, so those offsets cannot be read with read_committed.
+	undecided int64
 }
 
 // maxDamage limits the number of damaged ranges of a log. The last range is
 // extended to include any further one.
 const maxDamage = 1000
+
+// noteOpen sets undecided from the state of the producers at From.
+func (d *Damage) noteOpen(state *logfile.Producers) {
+	if len(state.Open) > 0 && d.From < d.To {
+		d.undecided = max(0, d.From-state.Open[0].First)
+	}
+}
+
+// undecidedIn returns the error of a damaged range that may hide the outcome of records in [from, upTo).
+func (l *Log) undecidedIn(from, upTo int64) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, d := range l.damage {
+		if d.undecided > 0 && from < d.From && d.From-d.undecided < upTo {
+			return d.error()
+		}
+	}
+	return nil
+}
 
 // error returns the error of a read that reaches the damage.
 func (d *Damage) error() *logfile.CorruptError {
@@ -67,6 +90,24 @@ func (l *Log) firstDamage() (offset int64, ok bool) {
 		return *at, true
 	}
 	return 0, false
+}
+
+// noteUnreadable lets a repair begin after a read has failed, as it does if a file is removed or cut
+// while the node runs. The log was at a generation when the read began.
+func (l *Log) noteUnreadable(offset int64, generation uint64, err error) {
+	if IsTransient(err) || l.dir.failed() != nil {
+		return
+	}
+	l.mu.Lock()
+	fresh := l.generation == generation && l.unreadable == nil
+	if l.generation == generation {
+		l.unreadable = new(offset)
+		l.join(damagedLogs)
+	}
+	l.mu.Unlock()
+	if fresh {
+		l.env.log.Error("records of a partition cannot be read", "log", l.path, "offset", offset, "error", err)
+	}
 }
 
 // hasDamage tells whether any damage of a segment is known. The caller holds mu.

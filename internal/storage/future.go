@@ -48,6 +48,10 @@ type Future struct {
 // ErrUnreadable means that Future.Copy cannot read the next batches.
 var ErrUnreadable = errors.New("records cannot be copied")
 
+// ErrOtherBatches means that the copy ends inside a batch of another replica, so the log has batches that
+// are not the partition's.
+var ErrOtherBatches = errors.New("the replicas have different batches")
+
 // NewFuture begins a copy of l in the dir with an id. The caller must call Close.
 // Errors: ErrUnknownDir, ErrExists if l is being copied, ErrStorage.
 func (m *Manager) NewFuture(l *Log, dirID [16]byte) (*Future, error) {
@@ -195,6 +199,9 @@ func (f *Future) readBack(from int64, batches []byte) error {
 func (f *Future) Fill(batches []byte) error {
 	l, size := f.source, 0
 	for b, rest, err := record.Next(batches); err == nil; b, rest, err = record.Next(rest) {
+		if b.BaseOffset() < f.EndOffset() && f.copy.Size() > 0 {
+			return fmt.Errorf("%w: %s at offset %d", ErrOtherBatches, l.name(), f.EndOffset())
+		}
 		if b.LastOffset() >= l.EndOffset() || b.LastOffset() >= l.HighWatermark() && b.LeaderEpoch() != l.EpochAt(b.LastOffset()) {
 			break
 		}

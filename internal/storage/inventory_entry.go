@@ -75,7 +75,8 @@ func (l *Log) hashSegments() uint64 {
 // their index was damaged. The caller holds mu.
 func (l *Log) abortSpans() (spans []logfile.Span) {
 	for i, s := range l.segments {
-		if f := s.foreignTxns; s.txns.Count == 0 && len(f.instead) == 0 && (!f.expected || f.known) {
+		undecided := slices.ContainsFunc(l.damage, func(d Damage) bool { return d.Segment == s.base && d.undecided > 0 })
+		if f := s.foreignTxns; s.txns.Count == 0 && len(f.instead) == 0 && (!f.expected || f.known) && !undecided {
 			continue
 		}
 		span := logfile.Span{From: s.base, To: l.point}

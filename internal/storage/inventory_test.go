@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -279,6 +280,61 @@ func TestSegmentOfBeforeACompactionRaisesADoubt(t *testing.T) {
 	c.restartWithDoubt(false, 0)
 	c.check(errors.Join(c.TruncateTo(0), c.EndDoubt()))
 	c.restartWithDoubt(false, -1)
+}
+
+// A transaction begins in one segment, and its marker is in the next, which is damaged.
+func TestLostMarkerShowsNoAbortedRecords(t *testing.T) {
+	for name, fault := range map[string]func([]byte) []byte{
+		"deleted": func([]byte) []byte { return nil },
+		"emptied": func([]byte) []byte { return []byte{} },
+		"cut":     func(b []byte) []byte { first, _, _ := record.Next(b); return first },
+		"flipped": func(b []byte) []byte { b[len(b)-8] ^= 1; return b },
+	} {
+		for _, clean := range []bool{true, false} {
+			c := newCleanTest(t, func(o *Options) { o.InventoryMark, o.Default.Compact = testMark, false })
+			c.put(record.BuilderOptions{}, kv("plain", "0"))
+			c.put(txn(1, 0), kv("aborted", "1"))
+			c.roll()
+			c.put(txn(1, 1), kv("aborted", "2"))
+			c.end(1, 0, false)
+			c.roll()
+			c.put(txn(1, 2), kv("committed", "4"))
+			c.end(1, 0, true)
+			c.check(errors.Join(c.Flush(), c.m.dirs[0].writeFlushed()))
+			c.down(clean)
+			c.edit(logfile.SegmentName(2, logfile.LogSuffix), fault)
+			c.check(c.up())
+			if aborted, err := c.AbortedTxns(0, 2); !isCorrupt(err) || len(c.m.WithDamage()) == 0 {
+				t.Errorf("%s, clean stop %t: the aborted transactions are %v, and the damage is %v: %v", name, clean, aborted, c.Damaged(), err)
+			}
+			if _, err := c.AbortedTxns(4, 6); err != nil {
+				t.Errorf("%s, clean stop %t: after the damage: %v", name, clean, err)
+			}
+		}
+	}
+}
+
+func TestFileThatIsLostWhileTheNodeRunsIsDamage(t *testing.T) {
+	name := filepath.Join(folderPath, logfile.SegmentName(10, logfile.LogSuffix))
+	for what, fault := range map[string]func(*usedDir) error{
+		"deleted": func(u *usedDir) error { return u.mem.Remove(name) },
+		"cut": func(u *usedDir) error {
+			f := must(u.mem.OpenFile(name, os.O_RDWR, 0))(t)
+			return errors.Join(f.Truncate(200), f.Close())
+		},
+	} {
+		u := newUsedDir(t, false)
+		u.m.env.files.CloseIdle()
+		u.check(fault(u))
+		slice, err := u.Read(10, 20, 1<<20, true)
+		if err == nil {
+			_, err = slice.ReadAt(make([]byte, slice.Len()), 0)
+			slice.Release()
+		}
+		if offset, damaged := u.FirstDamage(); err == nil || !damaged || offset != 10 {
+			t.Errorf("%s: the damage is at %d, %t: %v", what, offset, damaged, err)
+		}
+	}
 }
 
 func TestOlderCopyOfOneLogDirLeavesTheISRs(t *testing.T) {

@@ -136,7 +136,7 @@ type Log struct {
 	uncompacted bool
 	// unsurveyed is true until survey has checked the segments that need it.
 	unsurveyed bool
-	// unreadable is an offset at which the disk gave the scrubber an error, or nil. Reads still try it.
+	// unreadable is an offset at which the disk gave a read an error, or nil. Reads still try it.
 	unreadable *int64
 	// uncleanable is the error that excludes the log from compaction until the next start, or nil.
 	uncleanable error

@@ -71,6 +71,9 @@ func (l *Log) readChecked(kind iosched.Kind, from, upTo int64, maxBytes int, min
 		case errors.Is(err, errNotHere):
 			return Slice{}, p, nil
 		case !errors.Is(err, logfile.ErrClosed) && !errors.Is(err, errAgain):
+			if errors.Is(err, ErrStorage) {
+				l.noteUnreadable(from, p.generation, err)
+			}
 			return slice, p, err
 		}
 	}
@@ -175,22 +178,26 @@ func (l *Log) read(p *readPlan, maxBytes int, minOne bool) (Slice, error) {
 	}
 	n, err := l.region(p, h, maxBytes, minOne)
 	if err == nil && n > 0 {
-		return Slice{segment: s, handle: h, pos: p.from.pos, length: n, loaded: p.loaded, log: l, generation: p.generation}, nil
+		return Slice{segment: s, handle: h, from: p.from.offset, pos: p.from.pos, length: n, loaded: p.loaded, log: l, generation: p.generation}, nil
 	}
 	s.file.Release()
-	var corrupt *logfile.CorruptError
-	if errors.As(err, &corrupt) {
-		found, failed := l.learnDamage(s, corrupt, p.generation)
-		switch {
-		case failed != nil:
-			err = failed
-		case found:
-			err = errAgain // the next plan skips it, or begins in it
-		default:
-			err = l.damaged(s, corrupt, p.generation)
-		}
+	return Slice{}, l.noteCorrupt(s, err, p.generation)
+}
+
+// noteCorrupt records the damage if an error of a segment is a *CorruptError, so that a repair begins. It
+// returns errAgain if the extent of the damage is now known: the next plan skips it, or begins in it.
+func (l *Log) noteCorrupt(s *segment, err error, generation uint64) error {
+	corrupt, ok := errors.AsType[*logfile.CorruptError](err)
+	if !ok {
+		return err
 	}
-	return Slice{}, err
+	switch found, failed := l.learnDamage(s, corrupt, generation); {
+	case failed != nil:
+		return failed
+	case found:
+		return errAgain
+	}
+	return l.damaged(s, corrupt, generation)
 }
 
 // region returns the length of the region at p.from.pos.

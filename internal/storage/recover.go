@@ -441,7 +441,9 @@ func (r *recovery) follows(s, before *segment) (bool, error) {
 		return err == nil, err
 	}
 	path := before.file.Path()
-	l.addDamage(before, Damage{File: path, Segment: before.base, From: l.end, To: s.base, Pos: before.size, End: before.size, Reason: gapReason(s.base)})
+	d := Damage{File: path, Segment: before.base, From: l.end, To: s.base, Pos: before.size, End: before.size, Reason: gapReason(s.base)}
+	d.noteOpen(&l.producers)
+	l.addDamage(before, d)
 	l.end = s.base
 	return true, nil
 }

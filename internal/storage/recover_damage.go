@@ -97,6 +97,7 @@ func (r *recovery) passDamage(s *segment, scan *logfile.Scanner) (next int64, cu
 	case s == l.active():
 		d.To, r.seal = max(l.end+1, r.known), true
 	}
+	d.noteOpen(&l.producers)
 	l.addDamage(s, d)
 	for _, e := range r.epochsOnFile {
 		if e.Start >= d.From && e.Start < min(d.To, r.point) {

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"context"
-	"errors"
 	"math"
 	"slices"
 	"time"
@@ -125,7 +124,7 @@ func (s *scrubber) spend(logs []*Log) {
 // scrub verifies about so many bytes of the batches in [from, upTo). next is above from.
 func (l *Log) scrub(from, upTo int64, maxBytes int) (next int64, bytes int) {
 	from = max(from, l.LocalStartOffset())
-	slice, p, err := l.readChecked(iosched.Scrub, from, upTo, maxBytes, true, checkAll)
+	slice, p, _ := l.readChecked(iosched.Scrub, from, upTo, maxBytes, true, checkAll)
 	defer slice.Release()
 	if slice.Len() > 0 {
 		l.mu.Lock()
@@ -134,13 +133,6 @@ func (l *Log) scrub(from, upTo int64, maxBytes int) (next int64, bytes int) {
 		}
 		l.mu.Unlock()
 		return max(from+1, p.checked), slice.Len()
-	}
-	if errors.Is(err, ErrStorage) && !IsTransient(err) && l.dir.failed() == nil {
-		l.env.log.Error("records of a partition cannot be read", "log", l.Path(), "offset", from, "error", err)
-		l.mu.Lock()
-		l.unreadable = &from
-		l.join(damagedLogs)
-		l.mu.Unlock()
 	}
 	return l.nextBase(from), 0
 }

@@ -2,6 +2,8 @@ package storage
 
 import (
 	"bytes"
+	"cmp"
+	"fmt"
 	"io"
 
 	"ottla/internal/vfs"
@@ -25,6 +27,7 @@ import (
 type Slice struct {
 	segment *segment
 	handle  vfs.File
+	from    int64 // the offset that was asked for
 	pos     int64
 	length  int
 	loaded  int64
@@ -67,6 +70,9 @@ func (s *Slice) ReadAt(p []byte, off int64) (int, error) {
 	got, err := s.handle.ReadAt(p[:n], s.pos+off)
 	if s.truncated() {
 		return 0, ErrTruncated
+	}
+	if int64(got) < n {
+		s.log.noteUnreadable(s.from, s.generation, fmt.Errorf("%s: %w", s.segment.file.Path(), cmp.Or(err, io.EOF)))
 	}
 	if err == nil && got < len(p) {
 		err = io.EOF

@@ -75,8 +75,9 @@ func (l *Log) surveyClosed(s *segment, next int64) error {
 		if err == nil || isCorrupt(err) {
 			_, err = l.largest(s)
 		}
-		if bad, ok := errors.AsType[*logfile.CorruptError](err); ok {
-			_, err = l.learnDamage(s, bad, generation)
+		if isCorrupt(err) {
+			_ = l.noteCorrupt(s, err, generation) // the segment counts as checked once its damage is known
+			err = nil
 		}
 		if err != nil && !errors.Is(err, ErrOffsetOutOfRange) && !errors.Is(err, ErrEvicted) {
 			return err
