@@ -440,8 +440,8 @@ func (m *Manager) loadLog(d *dir, key logfile.PartitionKey) {
 	if d.clean {
 		point = afterCleanStop
 	}
-	on.recorded = d.expected(on)
 	err := l.readTopicID()
+	on.recorded = l.expected(on)
 	if err == nil {
 		err = l.checkTopicID(on.recorded)
 	}

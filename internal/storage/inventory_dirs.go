@@ -35,7 +35,30 @@ func (m *Manager) findOlderDirs() {
 				_ = d.fail(err)
 			}
 		}
-		d.inventory.outdated = d.inventory.outdated || len(m.dirs) > 1
+		if len(m.dirs) > 1 {
+			d.inventory.outdated = true
+			m.atStart = append(m.atStart, logfile.Inventory{Logs: maps.Clone(d.inventory.Logs)})
+		}
 	}
 	m.compared = true
+}
+
+// movedByHand returns the entry that another dir has for a log, or nil. Only that entry has the start
+// of a log whose folder an operator has moved.
+func (m *Manager) movedByHand(l *Log) *logfile.LogEntry {
+	for _, v := range m.atStart {
+		if e := v.Entry(l.key()); e != nil && e.TopicID == l.tp.TopicID {
+			return e
+		}
+	}
+	return nil
+}
+
+// settleMoved forgets that a folder is missing in one dir if it was moved to another.
+func (m *Manager) settleMoved() {
+	m.ForgetMissing(func(topic string, partition int32) bool {
+		l := m.Log(topic, partition)
+		return l == nil || !l.moved
+	})
+	m.atStart = nil
 }

@@ -337,6 +337,23 @@ func TestFileThatIsLostWhileTheNodeRunsIsDamage(t *testing.T) {
 	}
 }
 
+func TestFolderThatIsMovedByHandKeepsItsStart(t *testing.T) {
+	u := newUsedDir(t, false)
+	want := must(u.view())(t)
+	u.o.Dirs, u.o.Seed = append(u.o.Dirs, "/other"), 1 // the same seed would give both dirs one id
+	u.down(true)
+	u.check(u.up())
+	u.down(true)
+	u.check(u.mem.Rename(folderPath, "/other/t-0"))
+	for range 2 {
+		u.check(u.up())
+		if got, err := u.view(); err != nil || got != want || len(u.repaired) > 0 || u.m.Missing("t", 0) != NotMissing {
+			t.Fatalf("the repairs are %v, the absence %v, and the log is\n%s%v", u.repaired, u.m.Missing("t", 0), got, err)
+		}
+		u.down(false)
+	}
+}
+
 func TestOlderCopyOfOneLogDirLeavesTheISRs(t *testing.T) {
 	var repaired []string
 	mem := vfs.NewMem()

@@ -151,6 +151,8 @@ type Log struct {
 
 	// compacted is true if the recovery found traces of compaction.
 	compacted bool
+	// moved is true if the folder was in another log dir at the last stop.
+	moved bool
 	// ownFrom is the log end at open. This process wrote the batches above it.
 	ownFrom int64
 

@@ -31,6 +31,8 @@ type Manager struct {
 	mark        incompleteMark
 	// compared is true once findOlderDirs has run.
 	compared bool
+	// atStart has the entries of all dirs while their logs are loaded, if there are several dirs.
+	atStart []logfile.Inventory
 	// inventoryID is the id of the inventories of all dirs. It does not change after open.
 	inventoryID uint64
 	// bufferAllowed is true if appends may wait in the buffer; see AllowBuffer.
@@ -121,6 +123,7 @@ func (m *Manager) open(ctx context.Context) error {
 	if err := m.settleFutures(); err != nil {
 		return err
 	}
+	m.settleMoved()
 	_ = m.eachDir((*dir).record) // on a full disk the next checkpoint tries again
 	return m.anyOnline()
 }

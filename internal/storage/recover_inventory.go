@@ -53,11 +53,16 @@ func (d *dir) restoreCheckpoint(c checkpointFile) error {
 
 // expected returns the entry with which a log is compared, or nil. A log that this node made just before a
 // crash has no entry, but it began at offset 0.
-func (d *dir) expected(on lines) *logfile.LogEntry {
-	if on.recorded == nil && d.inventory.trusted && !d.clean && on.point == 0 {
+func (l *Log) expected(on lines) *logfile.LogEntry {
+	d, e := l.dir, on.recorded
+	if e == nil && d.clean {
+		e = d.manager.movedByHand(l)
+		l.moved = e != nil
+	}
+	if e == nil && d.inventory.trusted && !d.clean && on.point == 0 {
 		return &logfile.LogEntry{GapsKnown: true}
 	}
-	return on.recorded
+	return e
 }
 
 // checkTopicID compares the topic id of the folder with the inventory. It writes the file again if that
