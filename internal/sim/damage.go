@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/record"
 	"ottla/internal/sim/plan"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/testkit/damage"
@@ -136,8 +137,9 @@ func (m *machine) drawDamage(files, older, recorded damage.Files) (damage.Change
 		kind = cmp.Or(m.plan.Damage.File, kind)
 		fault := cmp.Or(damage.Fault(m.plan.Damage.Fault), damage.Faults[m.rand.IntN(len(damage.Faults))])
 		if names := byKind[kind]; len(names) > 0 {
-			change, ok := files.Draw(m.rand, fault, names[m.rand.IntN(len(names))], older)
-			if ok && detectable(change, fault, files, recorded) {
+			name := names[m.rand.IntN(len(names))]
+			change, ok := files.Draw(m.rand, fault, name, older)
+			if ok && detectable(change, fault, files, recorded) && !m.hitsOnlyCopy(name, fault, change, files) {
 				m.result.Coverage["damaged:"+kind]++
 				m.result.Coverage["damage:"+string(fault)]++
 				return change, true
@@ -165,6 +167,28 @@ func detectable(c damage.Change, fault damage.Fault, files, recorded damage.File
 		}
 	}
 	return !onlyTail || hitsRecorded
+}
+
+// hitsOnlyCopy tells whether a change leaves a hole in records that are not committed. No other replica may
+// have them, and only an operator may give such records up. A missing end is no hole.
+func (m *machine) hitsOnlyCopy(name string, fault damage.Fault, c damage.Change, files damage.Files) bool {
+	later := func(other string) bool { return path.Dir(other) == path.Dir(name) && other > name }
+	if path.Ext(name) != logfile.LogSuffix || fault == damage.OlderFolder || fault != damage.Flip && !slices.ContainsFunc(files.ByKind()[damage.Kind(name)], later) {
+		return false
+	}
+	var end int64 // of the damaged batches
+	for b, rest, err := record.Next(files[name]); err == nil; b, rest, err = record.Next(rest) {
+		end = b.NextOffset()
+		if fault == damage.Flip && len(files[name])-len(rest) > commonPrefix(files[name], c.Written[name]) {
+			break
+		}
+	}
+	for _, log := range m.logs {
+		if log.String() == path.Base(path.Dir(name)) && log.end < end {
+			return true
+		}
+	}
+	return false
 }
 
 func commonPrefix(a, b []byte) (n int) {
