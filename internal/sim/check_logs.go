@@ -111,6 +111,9 @@ func (m *machine) inspectReplicas(p *process, replicas *replica.Manager) {
 			continue // it may lose committed records, but its replicas must end up equal
 		}
 		m.checkOffsets(v, v.committed)
+		if m.unrepaired != "" && m.electable(v) == nil {
+			continue // it may keep a doubtful end until the partition has a leader
+		}
 		m.checkBatches(v, v.committed)
 		if id.Topic == metadata.TierTopic {
 			m.checkHeads(v)
