@@ -73,11 +73,15 @@ func (l *Log) Warnings(node int32) []health.Finding {
 	for _, r := range latest[max(0, len(latest)-maxNamed):] {
 		named = append(named, r.File+": "+r.What)
 	}
+	detail := strings.Join(named, "; ")
+	if count > int64(len(named)) {
+		detail = "the latest are " + detail
+	}
 	return []health.Finding{{
 		Code:    health.FilesRepaired,
 		Node:    &node,
 		Message: fmt.Sprintf("node %d has found damaged files since its start, %d in all", node, count),
-		Detail:  strings.Join(named, "; "),
+		Detail:  detail,
 		Remedy:  "check the node's disk and the kernel's log, and replace the disk if it is failing. The node's log lists each file",
 	}}
 }

@@ -442,8 +442,9 @@ func (m *Manager) loadLog(d *dir, key logfile.PartitionKey) {
 	}
 	err := l.readTopicID()
 	on.recorded = l.expected(on)
-	if err == nil {
+	if found := l.tp.TopicID; err == nil {
 		err = l.checkTopicID(on.recorded)
+		on.restoredID = l.tp.TopicID != found
 	}
 	if err == nil {
 		err = l.load(point, on)

@@ -38,6 +38,8 @@ type Future struct {
 	emptied uint64
 	// holesBelow is an offset above all records that compaction had removed from the batches of Fill.
 	holesBelow int64
+	// filledTo is the end of the last batches of Fill.
+	filledTo int64
 	// unflushed is the number of bytes copied since the last flush.
 	unflushed int
 	buf       []byte
@@ -48,8 +50,8 @@ type Future struct {
 // ErrUnreadable means that Future.Copy cannot read the next batches.
 var ErrUnreadable = errors.New("records cannot be copied")
 
-// ErrOtherBatches means that the copy ends inside a batch of another replica, so the log has batches that
-// are not the partition's.
+// ErrOtherBatches means that the copy has batches that are not the partition's. It ends inside a batch of
+// another replica, or in a leader epoch that a later leader has replaced.
 var ErrOtherBatches = errors.New("the replicas have different batches")
 
 // NewFuture begins a copy of l in the dir with an id. The caller must call Close.
@@ -198,6 +200,9 @@ func (f *Future) readBack(from int64, batches []byte) error {
 // there is no such batch, the error is ErrUnreadable.
 func (f *Future) Fill(batches []byte) error {
 	l, size := f.source, 0
+	if f.copy.Size() > 0 && f.copy.LatestEpoch() < l.EpochAt(f.EndOffset()-1) && f.filledTo != f.EndOffset() {
+		return fmt.Errorf("%w: %s has an earlier leader epoch at offset %d", ErrOtherBatches, l.name(), f.EndOffset()-1)
+	}
 	for b, rest, err := record.Next(batches); err == nil; b, rest, err = record.Next(rest) {
 		if b.BaseOffset() < f.EndOffset() && f.copy.Size() > 0 {
 			return fmt.Errorf("%w: %s at offset %d", ErrOtherBatches, l.name(), f.EndOffset())
@@ -213,7 +218,9 @@ func (f *Future) Fill(batches []byte) error {
 	if l.config.Load().Compact {
 		f.holesBelow = max(f.holesBelow, endOfHoles(batches[:size], f.EndOffset()))
 	}
-	return f.append(batches[:size])
+	err := f.append(batches[:size])
+	f.filledTo = f.EndOffset()
+	return err
 }
 
 // DamageEnd returns the offset after the damaged range at EndOffset, or EndOffset if the log knows of no such range.

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"maps"
+	"slices"
 
 	"ottla/internal/storage/logfile"
 )
@@ -54,11 +55,15 @@ func (m *Manager) movedByHand(l *Log) *logfile.LogEntry {
 	return nil
 }
 
-// settleMoved forgets that a folder is missing in one dir if it was moved to another.
+// settleMoved makes the other dirs forget the logs that were moved by hand, and so not miss their folders.
 func (m *Manager) settleMoved() {
+	m.atStart = nil
+	if !slices.ContainsFunc(m.list(nil), func(l *Log) bool { return l.moved }) {
+		return
+	}
 	m.ForgetMissing(func(topic string, partition int32) bool {
 		l := m.Log(topic, partition)
 		return l == nil || !l.moved
 	})
-	m.atStart = nil
+	_ = m.eachDir((*dir).writePoints) // on a full disk the next checkpoint does it
 }

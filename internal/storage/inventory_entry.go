@@ -37,7 +37,7 @@ func (l *Log) entry() (logfile.LogEntry, bool) {
 			e.CompactedBytes += s.size
 		}
 	}
-	if l.uncompacted && l.doubts != nil { // so that the next start finds it again
+	if l.foreign && l.doubts != nil { // no segment fits these numbers, so the next start doubts the whole log again
 		e.CompactedBelow, e.CompactedBytes = l.end, 0
 	}
 	return e, true

@@ -354,6 +354,52 @@ func TestFolderThatIsMovedByHandKeepsItsStart(t *testing.T) {
 	}
 }
 
+// The log had a batch that a later leader has replaced. An older copy of its segment brings that back.
+func TestReplacedBatchesDoNotReturn(t *testing.T) {
+	name := logfile.SegmentName(0, logfile.LogSuffix)
+	for _, closed := range []bool{false, true} {
+		c := newCleanTest(t, func(o *Options) { o.InventoryMark, o.Default.Compact = testMark, false })
+		write := func(epoch int32, value string) {
+			must(c.AppendAsLeader(batch(t, 1, record.BuilderOptions{}, value), AppendOptions{LeaderEpoch: epoch}))(t)
+		}
+		write(0, "committed")
+		write(0, "replaced")
+		older := must(vfs.ReadFile(c.mem, filepath.Join(folderPath, name)))(t)
+		c.check(c.TruncateTo(1))
+		write(1, "new")
+		write(1, "last")
+		last := must(vfs.ReadFile(c.mem, filepath.Join(folderPath, name)))(t)
+		for range 2 {
+			_, last, _ = record.Next(last)
+		}
+		if closed {
+			c.roll()
+			write(1, "later")
+		}
+		c.down(true)
+		c.edit(name, func([]byte) []byte { return older })
+		c.check(c.up())
+		if !closed {
+			c.restartWithDoubt(false, 0)
+			continue
+		}
+		f := must(c.m.NewFuture(c.Log, c.DirID()))(t)
+		must(f.Copy(2))(t)
+		if err := f.Fill(last); !errors.Is(err, ErrOtherBatches) {
+			t.Errorf("the copy takes the batches after a replaced one: %v", err)
+		}
+	}
+}
+
+func TestFolderWithoutIDAndWithOtherRecordsIsInDoubt(t *testing.T) {
+	u := newUsedDir(t, false)
+	u.down(true)
+	u.edit(logfile.PartitionMetadataFile, func([]byte) []byte { return nil })
+	u.edit(logfile.SegmentName(40, logfile.LogSuffix), func(b []byte) []byte { first, _, _ := record.Next(b); return first })
+	u.check(u.up())
+	u.restartWithDoubt(true, 3)
+}
+
 func TestOlderCopyOfOneLogDirLeavesTheISRs(t *testing.T) {
 	var repaired []string
 	mem := vfs.NewMem()

@@ -132,8 +132,8 @@ type Log struct {
 	gaps []logfile.Span
 	// gapsUnknown is true until survey has found the gaps of a log that another program has written.
 	gapsUnknown bool
-	// uncompacted is true from a start that has found segments of before a compaction until a truncation.
-	uncompacted bool
+	// foreign is true from a start that has found other batches than the log had until a truncation.
+	foreign bool
 	// unsurveyed is true until survey has checked the segments that need it.
 	unsurveyed bool
 	// unreadable is an offset at which the disk gave a read an error, or nil. Reads still try it.

@@ -94,6 +94,10 @@ type recovery struct {
 	recorded *logfile.LogEntry
 	// wrongEpochs is true if epochsOnFile come from that entry.
 	wrongEpochs bool
+	// earlierEpoch is true if a batch has a lower leader epoch than that entry says.
+	earlierEpoch bool
+	// restoredID is true if the topic id comes from that entry.
+	restoredID bool
 	// journaled has the log's batches in the journal.
 	journaled []logfile.JournalBatch
 	// lacking has those among them that must be replayed.
@@ -103,7 +107,7 @@ type recovery struct {
 // load opens the existing folder of the log. on has the log's lines of the
 // checkpoints. point is the recovery point, or afterCleanStop.
 func (l *Log) load(point int64, on lines) error {
-	r := recovery{log: l, point: point, start: on.start, flushed: on.flushed, recorded: on.recorded}
+	r := recovery{log: l, point: point, start: on.start, flushed: on.flushed, recorded: on.recorded, restoredID: on.restoredID}
 	r.useRecorded()
 	if point == afterCleanStop {
 		r.closedAt = on.point
@@ -586,6 +590,7 @@ func (r *recovery) noteBatch(s *segment, scan *logfile.Scanner) error {
 	l, b := r.log, scan.Header
 	r.compacted = r.compacted || b.Count() <= b.LastOffsetDelta()
 	r.epoch = r.epochOf(s, scan)
+	r.noteEpoch(b)
 	l.epochs.AssignNewer(r.epoch, b.BaseOffset())
 	if b.HasProducer() && b.BaseOffset() >= r.snapshot {
 		end, timestamp, err := scan.Marker(l.env.codecs)

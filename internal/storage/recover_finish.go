@@ -19,7 +19,7 @@ func (r *recovery) finish() error {
 	if err := r.settleEnd(); err != nil {
 		return err
 	}
-	if err := r.compareCompaction(); err != nil {
+	if err := r.compareContent(); err != nil {
 		return err
 	}
 	if l.end < l.start {

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 )
@@ -158,15 +159,33 @@ func (r *recovery) compareStart() bool {
 	return true
 }
 
-// compareCompaction raises a doubt about the whole log if it has segments of before a compaction. Each
-// replica compacts by itself, so only a complete copy of another replica can replace them.
-func (r *recovery) compareCompaction() error {
-	l := r.log
-	if r.recorded == nil || !r.recorded.Uncompacted(r.folder) {
+// compareContent raises a doubt about the whole log if its batches are not those that it had. Nothing
+// tells from where on they differ, so only a complete copy of another replica can replace them.
+func (r *recovery) compareContent() error {
+	l, e := r.log, r.recorded
+	var why string
+	switch {
+	case e == nil:
+		return nil
+	case e.Uncompacted(r.folder):
+		why = "its segments are larger than compaction has left them, so deleted keys may have returned"
+	case r.earlierEpoch:
+		why = "it has batches of an earlier leader epoch, which a later leader has replaced"
+	case r.restoredID && (len(l.damage) > 0 || r.point == afterCleanStop && l.end != e.End):
+		why = "it has neither its topic id nor its records, so it may belong to another topic"
+	default:
 		return nil
 	}
-	l.uncompacted = true
-	return l.raiseDoubt(Doubt{File: l.path, Reason: "its segments are larger than compaction has left them, so deleted keys may have returned", Intact: l.start})
+	l.foreign = true
+	return l.raiseDoubt(Doubt{File: l.path, Reason: why, Intact: l.start})
+}
+
+// noteEpoch compares the leader epoch of a scanned batch with the inventory. epochOf handles a higher one.
+func (r *recovery) noteEpoch(b record.Batch) {
+	if e := r.recorded; e != nil && b.BaseOffset() < e.End && b.BaseOffset() >= e.Start && b.LeaderEpoch() > logfile.NoEpoch {
+		recorded := logfile.EpochCache{Entries: e.Epochs}
+		r.earlierEpoch = r.earlierEpoch || b.LeaderEpoch() < recorded.At(b.BaseOffset())
+	}
 }
 
 // compareSegments leaves the closed segments to Log.survey, unless the inventory knows them as they are.
