@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -198,10 +199,16 @@ func noteKeys(keys *keyMap, txns *cleanedTxns, b record.Batch, dirty int64) (ful
 	return false, nil
 }
 
-// walk visits the batches of a segment from pos. Each batch is complete and its CRC is
-// verified, so that damaged data is never copied as valid (P5). Errors name the file,
+// walk visits the batches of a segment from pos. Each batch is complete, and its CRC, offsets
+// and leader epoch are verified, so that damaged data is never copied as valid (P5). Errors name the file,
 // the segment and the offset.
 func (p *cleanPass) walk(s *segment, pos int64, visit func(b record.Batch, end int64) error) error {
+	err := p.walkChecked(s, pos, visit)
+	_ = p.log.noteCorrupt(s, err, p.generation) // so that a repair begins
+	return err
+}
+
+func (p *cleanPass) walkChecked(s *segment, pos int64, visit func(b record.Batch, end int64) error) error {
 	h, err := s.file.Acquire()
 	if err != nil {
 		return p.log.readFailed(err)
@@ -210,11 +217,16 @@ func (p *cleanPass) walk(s *segment, pos int64, visit func(b record.Batch, end i
 	size := p.log.sizeOf(s)
 	h = &scheduledFile{File: h, dir: p.log.dir, kind: iosched.Compaction, size: size}
 	scan := logfile.NewScanner(h, pos, size, p.buf)
+	w := order{last: s.base - 1, epoch: logfile.NoEpoch, below: p.next(floor(p.segments, s.base)), maxEpoch: p.log.LatestEpoch()}
 	for scan.Next() {
 		if err := p.pace(scan.Size); err != nil {
 			return err
 		}
 		offset := scan.Header.BaseOffset()
+		expected := w.last + 1
+		if why := cmp.Or(w.beyond(scan.Header), w.next(scan.Header)); why != "" { // the CRC does not cover these fields
+			return p.log.corruptAt(s, expected, scan.Pos, why)
+		}
 		b, err := p.whole(h, &scan)
 		if err == nil {
 			err = b.CheckCRC()

@@ -38,7 +38,7 @@ type Future struct {
 	emptied uint64
 	// holesBelow is an offset above all records that compaction had removed from the batches of Fill.
 	holesBelow int64
-	// filledTo is the end of the last batches of Fill.
+	// filledTo is the end of the last batches of Fill or GiveUp.
 	filledTo int64
 	// unflushed is the number of bytes copied since the last flush.
 	unflushed int
@@ -259,6 +259,7 @@ func (f *Future) GiveUp(end int64) error {
 	if err != nil {
 		return err
 	}
+	f.filledTo = end
 	return f.append(empty)
 }
 

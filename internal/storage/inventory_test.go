@@ -400,6 +400,23 @@ func TestFolderWithoutIDAndWithOtherRecordsIsInDoubt(t *testing.T) {
 	u.restartWithDoubt(true, 3)
 }
 
+// The CRC does not cover the base offset, and the segment of a compaction counts as verified.
+func TestCompactionCopiesNoWrongOffset(t *testing.T) {
+	c := newCleanTest(t, nil)
+	for _, key := range []string{"a", "b", "c"} {
+		c.put(record.BuilderOptions{}, kv(key, "value"))
+	}
+	c.roll()
+	c.settled()
+	c.down(true)
+	c.edit(logfile.SegmentName(0, logfile.LogSuffix), func(b []byte) []byte { b[len(b)/3+5] ^= 2; return b })
+	c.check(c.up())
+	c.UpdateConfig(c.o.Default)
+	if passes, err := c.m.Clean(); passes > 0 || !isCorrupt(err) || len(c.m.WithDamage()) == 0 {
+		t.Errorf("%d passes, and %d logs with damage: %v", passes, len(c.m.WithDamage()), err)
+	}
+}
+
 func TestOlderCopyOfOneLogDirLeavesTheISRs(t *testing.T) {
 	var repaired []string
 	mem := vfs.NewMem()

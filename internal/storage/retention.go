@@ -117,7 +117,7 @@ func (l *Log) expired(c *config.Topic, now int64) (int, error) {
 		}
 		tooMuch := c.RetentionBytes >= 0 && excess-s.size >= 0
 		tooOld, err := l.tooOld(s, c.RetentionMs, now)
-		if tooOld && i+1 < len(l.segments) && l.mayLackNewest(s, upper) {
+		if (tooOld || s.size == 0) && i+1 < len(l.segments) && l.mayLackNewest(s, upper) {
 			tooOld, err = l.tooOld(l.segments[i+1], c.RetentionMs, now) // it was written later
 		}
 		if err != nil {
