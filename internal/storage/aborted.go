@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -129,6 +130,9 @@ func (l *Log) abortedTxns(from, upTo int64) ([]logfile.AbortedTxn, error) {
 			done = done || t.LastStable >= upTo
 		})
 		if err != nil {
+			if errors.Is(err, ErrStorage) {
+				l.noteUnreadable(max(from, plans[i].s.base), plans[i].generation, err)
+			}
 			return found, err
 		}
 		if done {

@@ -334,6 +334,14 @@ func TestFileThatIsLostWhileTheNodeRunsIsDamage(t *testing.T) {
 		if offset, damaged := u.FirstDamage(); err == nil || !damaged || offset != 10 {
 			t.Errorf("%s: the damage is at %d, %t: %v", what, offset, damaged, err)
 		}
+
+		u = newUsedDir(t, false)
+		u.reopen() // so that the transaction index must be verified
+		u.m.env.files.CloseIdle()
+		u.check(fault(u))
+		if _, err := u.AbortedTxns(10, 20); err == nil || len(u.m.WithDamage()) == 0 {
+			t.Errorf("%s: the aborted transactions show no damage: %v", what, err)
+		}
 	}
 }
 

@@ -192,7 +192,7 @@ func (l *Log) noteCorrupt(s *segment, err error, generation uint64) error {
 		return err
 	}
 	switch found, failed := l.learnDamage(s, corrupt, generation); {
-	case failed != nil:
+	case failed != nil && !errors.Is(failed, logfile.ErrShortFile): // a file that was cut has no extent to learn
 		return failed
 	case found:
 		return errAgain
