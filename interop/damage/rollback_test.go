@@ -31,6 +31,7 @@ func (c *cluster) rollBack(kind target.Kind, program string) {
 	start := func(kind target.Kind, program string) {
 		for _, n := range c.Nodes {
 			n.Program = program
+			n.Set("log.flush.start.offset.checkpoint.interval.ms=300")
 			n.Set(fmt.Sprint("controlled.shutdown.enable=", kind != migration.Kafka)) // Kafka's last node would wait for a quorum
 		}
 		c.Start(kind, c.Nodes...)
@@ -44,6 +45,7 @@ func (c *cluster) rollBack(kind target.Kind, program string) {
 		c.compact()
 		c.expire("plain")
 		c.write()
+		c.Eventually("the trim on all disks", c.trimSaved)
 		end(c.Nodes...)
 		start(migration.Ottla, "")
 		for _, n := range c.Nodes {
@@ -54,6 +56,22 @@ func (c *cluster) rollBack(kind target.Kind, program string) {
 		c.Eventually("health", c.healthy)
 	}
 	c.wantNoRepair(c.Nodes...)
+}
+
+// trimSaved returns an error while a kill would undo the last trim. Kafka saves log starts only periodically,
+// and only those that are above the base of the first segment.
+func (c *cluster) trimSaved() error {
+	start := slices.Min(slices.Collect(maps.Keys(c.want["trimmed"])))
+	for _, n := range c.Nodes {
+		saved, _ := os.ReadFile(filepath.Join(n.LogDirs[0], "log-start-offset-checkpoint")) // it may not exist yet
+		segments, err := filepath.Glob(filepath.Join(n.LogDirs[0], "trimmed-0", "*.log"))
+		c.check(err)
+		atBase := len(segments) > 0 && filepath.Base(segments[0]) == fmt.Sprintf("%020d.log", start)
+		if !atBase && !bytes.Contains(saved, fmt.Appendf(nil, "trimmed 0 %d\n", start)) {
+			return fmt.Errorf("%v has not saved the start %d", n, start)
+		}
+	}
+	return nil
 }
 
 // compact writes until no node has a replaced value of the earlier rounds.
