@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"ottla/internal/record"
@@ -422,6 +423,20 @@ func TestCompactionCopiesNoWrongOffset(t *testing.T) {
 	c.UpdateConfig(c.o.Default)
 	if passes, err := c.m.Clean(); passes > 0 || !isCorrupt(err) || len(c.m.WithDamage()) == 0 {
 		t.Errorf("%d passes, and %d logs with damage: %v", passes, len(c.m.WithDamage()), err)
+	}
+}
+
+func TestUnreadableSegmentDoesNotStopRetentionBeforeIt(t *testing.T) {
+	u := newUsedDir(t, false)
+	u.down(true)
+	removeInventory(t, u.mem)
+	u.check(u.up())
+	u.fs.Add(vfs.Rule{Op: vfs.OpRead, Path: logfile.SegmentName(30, logfile.LogSuffix), Err: syscall.EIO})
+	c := u.Config()
+	c.RetentionMs, c.RetentionBytes = -1, u.Size()*3/4
+	u.UpdateConfig(c)
+	if _, err := u.m.CheckRetention(); err != nil || u.StartOffset() != 10 || len(u.m.WithDamage()) != 1 {
+		t.Errorf("the log starts at %d, and %d logs have damage: %v", u.StartOffset(), len(u.m.WithDamage()), err)
 	}
 }
 

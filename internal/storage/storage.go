@@ -6,15 +6,16 @@
 // time index and, once a transaction was aborted, a transaction index. The folder also has producer
 // snapshots, the leader epoch checkpoint and partition.metadata. Package logfile has the formats.
 //
-// Each log dir has three parts that Kafka lacks. The flusher makes the appends to all its logs
+// Each log dir has four parts that Kafka lacks. The flusher makes the appends to all its logs
 // durable in rounds. The journal lets a round do that with one write. The buffer keeps small
-// appends in memory while many logs are busy.
+// appends in memory while many logs are busy. The inventory says what the logs must contain.
 //
 // Start reading at Log (log.go), then follow a batch. append.go checks it, gives it its offset and
 // writes it. flusher.go makes it durable, and read.go finds it again. recover.go opens its log after
 // a crash. retention.go deletes it, and cleaner.go compacts it. manager.go and dirs.go manage the
 // log dirs, create.go says when a partition gets its folder, and reserve.go keeps a node running on
-// a full disk. Package inspect checks the files of a stopped node.
+// a full disk. inventory.go lets a start notice damaged files. Package inspect checks the files of a
+// stopped node.
 //
 // # The stages of a record
 //

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -45,12 +46,12 @@ func (l *Log) survey() error {
 		if l.dir.manager.stopping() {
 			return logfile.ErrClosed
 		}
+		err := l.surveyAborts(s)
 		if i+1 < len(segments) {
-			if err := l.surveyClosed(s, segments[i+1].base); err != nil {
-				return err
-			}
+			err = cmp.Or(l.surveyClosed(s, segments[i+1].base), err)
 		}
-		if err := l.surveyAborts(s); err != nil {
+		// A segment that cannot be read stays unchecked, and must not keep retention from those before it.
+		if unreadable := errors.Is(err, ErrStorage) && !IsTransient(err); err != nil && !unreadable {
 			return err
 		}
 	}
