@@ -40,10 +40,13 @@ func (v *verifier) readInventory(dir string) error {
 }
 
 func (v *verifier) compareWithOtherDirs(dir string, stored logfile.StoredInventory, mark logfile.InventoryMark) error {
+	if !stored.Valid || len(v.OtherDirs) == 0 {
+		return nil
+	}
 	meta, _ := logfile.ReadMetaProperties(v.FS, dir) // identity reports the error
 	for _, name := range v.OtherDirs {
 		other, _ := logfile.ReadInventory(v.FS, name, mark) // the check of that dir reports the error
-		if stored.Valid && stored.Sequence < other.Dirs[logfile.FormatID(meta.DirectoryID)] {
+		if stored.Sequence < other.Dirs[logfile.FormatID(meta.DirectoryID)] {
 			return v.reportFile(dir, "it is an older copy, as the inventory of "+name+" shows")
 		}
 	}
