@@ -388,6 +388,7 @@ func TestHistoriesThatHealthOnlyCountsAreInTheBucket(t *testing.T) {
 		}
 		r.loseFolders(metadata.TierTopic) // the new catalog takes them
 		r.awaitAdvice("further histories that are set aside: 1. 'ottla bucket points' lists them")
+		r.awaitCheck() // the catalog may be rebuilt before each broker has found its new marker
 		named := r.described().Points.SetAside
 		for _, key := range r.keys(extent.Asides) {
 			if _, name, _ := strings.Cut(key, extent.Asides); !slices.Contains(named, name) {
