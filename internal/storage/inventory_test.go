@@ -457,8 +457,10 @@ func TestOlderCopyOfOneLogDirLeavesTheISRs(t *testing.T) {
 	}
 	run()
 	older := mem.CrashClone(vfs.CrashOptions{KeepProbability: 1})
-	if run() || run() || len(repaired) > 0 {
-		t.Fatalf("without damage the repairs are %v", repaired)
+	for range 2 {
+		if run() || len(repaired) > 0 {
+			t.Fatalf("without damage the repairs are %v", repaired)
+		}
 	}
 	for _, name := range names(t, older, "/b") {
 		if err := writeFile(mem, "/b/"+name, must(vfs.ReadFile(older, "/b/"+name))(t)); err != nil {
