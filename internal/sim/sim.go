@@ -234,6 +234,9 @@ func (w *world) converge(when string, wait func(context.Context) error) {
 		// The final read needs a fetch for each tiny block, and a request for each object.
 		requests := time.Duration(len(w.bucket.mem.Objects(""))) * w.plan.Bucket.Latency
 		timeout = 2*timeout + w.plan.Duration/20 + requests
+		if w.plan.Damage != nil { // the clients write until the last repair, long after the plan's duration
+			timeout *= 2
+		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
