@@ -142,6 +142,7 @@ func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureBalance})
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureDelay})
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureShareOrder})
+		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeaturePolicies})
 		req.Features = append(req.Features, controller.ACLsFeature(n.static.Security.GroupsClaim))
 		req.Features = append(req.Features, controller.PeopleFeature(n.security.SSO.People())...)
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureMirror, MaxSupportedVersion: controller.MirrorVersionTruncation})
