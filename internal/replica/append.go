@@ -68,6 +68,12 @@ func (p *Partition) TakesDeadLetters() bool { return p.Log().Config().DeadLetter
 // Size is the size of the log on this node's disk, in bytes.
 func (p *Partition) Size() int64 { return p.Log().Size() }
 
+// Overhead is what the log takes on this node's disk besides Size.
+func (p *Partition) Overhead() int64 { return p.Log().Overhead() }
+
+// SpaceIsScarce is storage.Log.SpaceIsScarce.
+func (p *Partition) SpaceIsScarce() bool { return p.Log().SpaceIsScarce() }
+
 // SizeFrom is Size from an offset on, or from the log start if that is higher.
 func (p *Partition) SizeFrom(offset int64) int64 { return p.Log().SizeFrom(offset) }
 

@@ -39,6 +39,9 @@ type Appended struct {
 	// Duplicate means that nothing was appended, because the batch was appended
 	// before. The offsets are from the first append (T3).
 	Duplicate bool
+	// Surplus is what the append has taken on disk beyond the caller's bytes, by decompressing them
+	// or by a new segment that counts in Overhead.
+	Surplus int64
 }
 
 // batchList is a list of batches to append.
@@ -133,6 +136,7 @@ func (l *Log) AppendAsLeader(batches []byte, o AppendOptions) (Appended, error) 
 		appended, err = l.appendLeader(list, c, o, logAppendTime)
 	}
 	if err == nil && !appended.Duplicate {
+		appended.Surplus += max(0, list.bytes-int64(len(batches)))
 		err = l.appendedSome(c, list.bytes)
 	}
 	return appended, err
@@ -223,10 +227,11 @@ func (l *Log) appendLeader(list *batchList, c *config.Topic, o AppendOptions, lo
 	}
 	list.stamp(l.end, o.LeaderEpoch, logAppendTime)
 	appended := Appended{BaseOffset: l.end, LeaderEpoch: o.LeaderEpoch, LogAppendTime: logAppendTime, LogStart: l.start}
+	segments := l.countedSegments
 	if err := l.appendBatches(list, 0, len(list.batches), c); err != nil {
 		return Appended{}, err
 	}
-	appended.LastOffset = l.end - 1
+	appended.LastOffset, appended.Surplus = l.end-1, (l.countedSegments-segments)*segmentBlocks
 	return appended, nil
 }
 

@@ -321,7 +321,10 @@ func (p *cleanPass) groups() [][]*segment {
 // cleanGroup copies the remaining batches of a group to new segments, and replaces the group with them.
 func (p *cleanPass) cleanGroup(group []*segment, filter *cleanFilter) error {
 	p.published = false
-	w := &cleanWriter{cleanPass: p, base: group[0].base}
+	w := &cleanWriter{cleanPass: p, base: group[0].base, maxBytes: int64(p.config.SegmentBytes)}
+	for _, s := range group {
+		w.maxBytes = max(w.maxBytes, p.log.sizeOf(s))
+	}
 	err := p.filterGroup(group, filter, w)
 	if err == nil {
 		err = w.finish()

@@ -35,7 +35,7 @@ func (l *Log) rollOverdue() error {
 	l.mu.Unlock()
 	s, now := l.firstBeyondSnapshots(), l.env.nowMs()
 	due := s.size > 0 && l.lag(s, now) > c.MaxCompactionLagMs && now-s.createdMs > min(c.MaxCompactionLagMs, maxRollWait.Milliseconds())
-	if !ready || !due || l.dir.reserve.gone.Load() && !l.dir.hasSpaceToRoll() {
+	if !ready || !due || l.mustGrow() || l.dir.reserve.gone.Load() && !l.dir.hasSpaceToRoll() {
 		return nil
 	}
 	l.mu.Lock()

@@ -16,6 +16,9 @@ import (
 // release, so that the limit of open files does not close one whose name will change.
 type cleanWriter struct {
 	*cleanPass
+	// maxBytes is segment.bytes, or the size of the group's largest segment if that is larger. A full index
+	// ends no segment either. Lower configs would otherwise split one segment into thousands of open files.
+	maxBytes int64
 	base     int64 // base of the next segment
 	segments []*segment
 	held     []*logfile.File
@@ -64,9 +67,7 @@ func (w *cleanWriter) append(b record.Batch, kept *logfile.AbortedTxn) error {
 func (w *cleanWriter) segment(b record.Batch) (*segment, error) {
 	if n := len(w.segments); n > 0 {
 		s := w.segments[n-1]
-		full := s.size+int64(len(b)) > int64(w.config.SegmentBytes) || !s.fits(b.LastOffset()) ||
-			s.offsets.Full(w.config.SegmentIndexBytes) || s.times.Full(w.config.SegmentIndexBytes)
-		if !full {
+		if s.size+int64(len(b)) <= w.maxBytes && s.fits(b.LastOffset()) {
 			return s, nil
 		}
 		if err := w.endSegment(); err != nil {

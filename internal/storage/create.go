@@ -215,6 +215,7 @@ func (l *Log) retireFolder(suffix string) (trashItem, error) {
 	l.mu.Lock()
 	l.closed = logfile.ErrClosed
 	l.setCounted(producerCount{})
+	l.countSegments(0)
 	for _, s := range l.segments {
 		s.retire()
 	}
@@ -232,5 +233,5 @@ func (l *Log) retireFolder(suffix string) (trashItem, error) {
 	if suffix == logfile.StrayDirSuffix {
 		d.noteStray(path)
 	}
-	return trashItem{path, d.env.now().Add(l.config.Load().FileDeleteDelay)}, nil
+	return trashItem{path, d.env.now().Add(l.deleteDelay())}, nil
 }

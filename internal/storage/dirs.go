@@ -47,6 +47,8 @@ type dir struct {
 	trash   trash
 	space   lowSpace
 	subsets [numSubsets]members
+	// scarce is the result of Log.SpaceIsScarce. It is updated once in trashInterval.
+	scarce atomic.Bool
 	// deleting counts the logs whose first segments are being removed.
 	deleting atomic.Int32
 	// sequence is that of the inventory, for the other dirs.
@@ -505,10 +507,10 @@ func (d *dir) retiredPath(tp TopicPartition, suffix string) string {
 // farFuture is a time at which every item is due.
 var farFuture = time.Unix(1<<40, 0)
 
-// emptyTrash removes the items that are due, and on a full disk all items. If a removal
+// emptyTrash removes the items that are due, and all items if space is short. If a removal
 // fails, it is retried after the next start.
 func (d *dir) emptyTrash(now time.Time) {
-	if d.reserve.gone.Load() {
+	if d.reserve.gone.Load() || d.scarce.Load() {
 		now = farFuture
 	}
 	for _, item := range d.trash.take(now) {

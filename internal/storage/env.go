@@ -21,6 +21,8 @@ type env struct {
 	now    func() time.Time
 	expiry func() (nowMs int64, configsKnown bool)
 	log    *slog.Logger
+	// quotaDelay is Options.QuotaDelay, and never nil.
+	quotaDelay func() (longest time.Duration, limited bool)
 	// repaired is Options.OnRepair, and never nil.
 	repaired func(file, what string)
 	codecs   *record.Codecs
@@ -32,6 +34,7 @@ type env struct {
 	buffers          bool
 	producerExpiryMs atomic.Int64
 	limit            producerLimit
+	segments         segmentLimit
 	metrics          *metrics.Metrics
 	scanBytes        int // the constant logfile.ScanBytes, except in tests
 
@@ -75,6 +78,9 @@ func newEnv(e *env, openFilesMax, openFilesLimit int, seed uint64) *env {
 	e.limit.set(0)
 	if e.expiry == nil {
 		e.expiry = func() (int64, bool) { return e.nowMs(), true }
+	}
+	if e.quotaDelay == nil {
+		e.quotaDelay = func() (time.Duration, bool) { return 0, false }
 	}
 	if e.repaired == nil {
 		e.repaired = func(file, what string) { e.log.Warn("found a damaged file", "file", file, "repair", what) }

@@ -197,6 +197,9 @@ func (l *Log) openSegments(f logfile.Folder, base int64) error {
 		l.segments = append(l.segments, s)
 	}
 	l.snapshots.offsets = f.Snapshots
+	for _, offset := range f.Snapshots {
+		l.snapshots.setSize(offset, f.Sizes[logfile.SegmentName(offset, logfile.SnapshotSuffix)])
+	}
 	if len(l.segments) > 0 {
 		return nil
 	}

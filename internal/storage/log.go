@@ -86,6 +86,8 @@ type Log struct {
 	names uint64
 	// counted is the number of producer ids that the log has added to env.limit.
 	counted producerCount
+	// countedSegments is the number of segments that the log has added to env.segments.
+	countedSegments int64
 	// recent has the positions of the last batches.
 	recent recent
 	// snapshots lists the producer snapshots. The lists that it points to are guarded by write alone.
@@ -421,7 +423,10 @@ func (l *Log) outOfRange(offset int64) error {
 
 // replaceSegments publishes a new list of segments. The caller holds write and
 // mu.
-func (l *Log) replaceSegments(list []*segment) { l.segments = slices.Clip(list) }
+func (l *Log) replaceSegments(list []*segment) {
+	l.segments = slices.Clip(list)
+	l.countSegments(len(list))
+}
 
 func describeProducer(p *logfile.Producer) ProducerState {
 	return ProducerState{p.ID, p.Epoch, p.LastSeq(), p.LastTimestamp, p.CoordinatorEpoch, p.TxnFirst}

@@ -73,7 +73,7 @@ func OpenManager(ctx context.Context, o Options) (*Manager, error) {
 		fsys = vfs.RetryOnNoSpace{FS: o.FS, FreeSpace: m.freeSpaceFor}
 	}
 	m.env = newEnv(&env{
-		fs: fsys, now: o.Now, expiry: o.Expiry, log: o.Log, codecs: o.Codecs, repaired: o.OnRepair,
+		fs: fsys, now: o.Now, expiry: o.Expiry, log: o.Log, codecs: o.Codecs, repaired: o.OnRepair, quotaDelay: o.QuotaDelay,
 		durable:   o.Durability == config.Fsync,
 		scanBytes: o.scanBytes,
 		metrics:   o.Metrics,
@@ -114,6 +114,7 @@ func (m *Manager) open(ctx context.Context) error {
 		return fmt.Errorf("no log dir can be opened: %w", m.offlineError())
 	}
 	m.findOlderDirs()
+	m.limitSegments()
 	errs := make([]error, len(m.dirs))
 	parallel(len(m.dirs), len(m.dirs), func(i int) { errs[i] = m.loadDir(ctx, m.dirs[i]) })
 	if err := errors.Join(errs...); err != nil {
@@ -485,6 +486,7 @@ func (m *Manager) CheckRetention() (int, error) {
 func (m *Manager) EmptyTrash() {
 	for _, d := range m.dirs {
 		if d.failed() == nil {
+			d.noteScarcity()
 			d.emptyTrash(m.env.now())
 		}
 	}

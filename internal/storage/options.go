@@ -63,6 +63,11 @@ type Options struct {
 	OpenFilesLimit int
 	// LentFiles is logfile.FileCache.Lent, or nil.
 	LentFiles *atomic.Int64
+	// SegmentsMax is the number of segments for which there is memory; 0: no limit. See segmentLimit.
+	SegmentsMax int64
+	// QuotaDelay tells whether there are storage quotas, and for how long deleted files may then stay.
+	// It must not wait. It may be nil.
+	QuotaDelay func() (longest time.Duration, limited bool)
 
 	// ReserveBytes is ottla.disk.reserve.bytes, at most a twentieth of the disk;
 	// 0: none.

@@ -30,6 +30,7 @@ func (r *recovery) finish() error {
 	r.restoreEvicted()
 	l.producers.Expire(l.env.expiryMs(), l.env.producerExpiryMs.Load())
 	l.countProducers()
+	l.countSegments(len(l.segments))
 	l.epochs.TruncateEnd(l.end)
 	l.epochs.TruncateStart(l.start)
 	l.epochs.Changed = !r.haveEpochs || r.wrongEpochs || !slices.Equal(l.epochs.Entries, r.epochsOnFile)

@@ -291,7 +291,7 @@ func (l *Log) keepSnapshots(gone []*segment, begin int64) error {
 // discard removes the files of segments that are no longer in the list, at once or
 // later.
 func (l *Log) discard(gone []*segment) error {
-	delay := l.config.Load().FileDeleteDelay
+	delay := l.deleteDelay()
 	if l.dir.flusher == nil || delay <= 0 || l.HasEvicted() {
 		return l.removeInSteps(gone)
 	}

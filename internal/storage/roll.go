@@ -45,9 +45,10 @@ func (l *Log) due(s *segment, bytes, maxTimestamp int64, c *config.Topic) bool {
 	if c.Compact && c.MaxCompactionLagMs > 0 {
 		age = min(age, c.MaxCompactionLagMs) // the active segment is never compacted
 	}
-	return s.sealed || s.size > int64(c.SegmentBytes)-bytes ||
+	byConfig := s.size > int64(c.SegmentBytes)-bytes ||
 		l.age(s, maxTimestamp) > age-s.jitterMs ||
 		s.offsets.Full(c.SegmentIndexBytes) || s.times.Full(c.SegmentIndexBytes)
+	return s.sealed || byConfig && !l.mustGrow()
 }
 
 // age returns the age of the segment in ms: the time between the first batch and the

@@ -274,6 +274,7 @@ func (l *Log) retire(err error) {
 	}
 	l.closed = err
 	l.setCounted(producerCount{})
+	l.countSegments(0)
 	for _, s := range l.segments {
 		s.retire()
 	}

@@ -19,7 +19,7 @@ import (
 // log, for any segment size and number of producers. The extra bytes that recovery
 // replays are at most the size of the snapshot. Kafka takes one per segment.
 //
-// All fields except wanted are guarded by Log.write.
+// All fields except the atomic ones are guarded by Log.write.
 type snapshots struct {
 	offsets []int64
 	// loose lists the snapshots that are not at the base of a segment. It may also list some where a
@@ -32,6 +32,23 @@ type snapshots struct {
 	unsynced []int64
 	// appended counts the bytes appended or replayed since the latest snapshot.
 	appended int64
+	// large has the sizes of the snapshots that are larger than a block, by offset. largeBytes is their sum.
+	large      map[int64]int64
+	largeBytes atomic.Int64
+}
+
+// setSize notes the size of the snapshot at an offset, 0 if it is gone.
+func (s *snapshots) setSize(offset, bytes int64) {
+	s.largeBytes.Add(-s.large[offset])
+	delete(s.large, offset)
+	if bytes <= blockBytes {
+		return
+	}
+	if s.large == nil {
+		s.large = map[int64]int64{}
+	}
+	s.large[offset] = bytes
+	s.largeBytes.Add(bytes)
 }
 
 func (l *Log) snapshotPath(offset int64) string {
@@ -53,6 +70,7 @@ func (l *Log) takeSnapshot(offset int64) {
 	l.dropLooseSnapshots()
 	l.snapshots.offsets = append(l.snapshots.offsets, offset)
 	l.snapshots.unsynced = append(l.snapshots.unsynced, offset)
+	l.snapshots.setSize(offset, logfile.SnapshotBytes(len(l.producers.ByID)))
 	if !l.isBase(offset) {
 		l.snapshots.loose = append(l.snapshots.loose, offset)
 	}
@@ -116,6 +134,7 @@ func (l *Log) forgetSnapshots(drop func(offset int64) bool) (gone []int64) {
 	l.snapshots.offsets = slices.DeleteFunc(l.snapshots.offsets, func(offset int64) bool {
 		if drop(offset) {
 			gone = append(gone, offset)
+			l.snapshots.setSize(offset, 0)
 			return true
 		}
 		return false

@@ -14,8 +14,8 @@
 // writes it. flusher.go makes it durable, and read.go finds it again. recover.go opens its log after
 // a crash. retention.go deletes it, and cleaner.go compacts it. manager.go and dirs.go manage the
 // log dirs, create.go says when a partition gets its folder, and reserve.go keeps a node running on
-// a full disk. inventory.go lets a start notice damaged files. Package inspect checks the files of a
-// stopped node.
+// a full disk. cost.go bounds what a log takes besides its batches. inventory.go lets a start notice
+// damaged files. Package inspect checks the files of a stopped node.
 //
 // # The stages of a record
 //
