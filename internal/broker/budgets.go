@@ -5,6 +5,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"time"
 
 	"ottla/internal/budgets"
 	"ottla/internal/controller"
@@ -18,7 +19,7 @@ func (n *Node) Budgets() *budgets.Monitor { return n.budgets }
 func (n *Node) watchBudgets() {
 	n.budgets.Watch(n.server.Budgets, n.activity.Budgets, n.partitionBudget, monitoring.ScrapeBudget(&n.metrics, n.static.Ottla.MemoryMax))
 	if n.static.BrokerRole {
-		n.budgets.Watch(n.groups.Budgets, n.transactions.Budgets, n.shares.Budgets, n.handler.Sessions.Budgets, n.producerBudget, n.bufferBudget)
+		n.budgets.Watch(n.groups.Budgets, n.transactions.Budgets, n.shares.Budgets, n.handler.Sessions.Budgets, n.producerBudget, n.segmentBudget, n.bufferBudget)
 	}
 	if n.monitoring != nil {
 		n.budgets.Watch(n.monitoring.Budgets)
@@ -52,6 +53,25 @@ func (n *Node) producerBudget(u *budgets.Uses) {
 	u[budgets.ProducerIDs] = budgets.Use{Used: used, Limit: limit, Users: func(_ context.Context, t *budgets.Tally) {
 		n.storage.ProducerIDsByTopic(func(topic string, ids int) { t.Add("topic", topic, int64(ids)) })
 	}}
+}
+
+func (n *Node) segmentBudget(u *budgets.Uses) {
+	used, limit, byInodes := n.storage.Segments()
+	u[budgets.Segments] = budgets.Use{Used: used, Limit: limit, Users: func(_ context.Context, t *budgets.Tally) {
+		n.storage.SegmentsByTopic(func(topic string, segments int64) { t.AddAlike("topic", topic, segments) })
+	}}
+	if byInodes {
+		u[budgets.Segments].SetBy = "the number of inodes"
+	}
+}
+
+// quotaDelay is storage.Options.QuotaDelay. No topic may keep deleted files for longer than the broker's default.
+func (n *Node) quotaDelay() (longest time.Duration, limited bool) {
+	if !n.quotas.AnyStorage() {
+		return 0, false
+	}
+	defaults, _ := n.Config().Topic(nil) // only an override can be invalid
+	return defaults.FileDeleteDelay, true
 }
 
 func (n *Node) bufferBudget(u *budgets.Uses) {

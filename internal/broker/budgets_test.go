@@ -296,6 +296,16 @@ func TestBudgetOfPartitions(t *testing.T) {
 	})
 }
 
+func TestBudgetOfSegments(t *testing.T) {
+	withLittleMemory(t, 1, func(t *testing.T, _ *world, n *Node, c *client) {
+		c.mustCreate("tiny", 1, "segment.index.bytes", "4")
+		for range 200 {
+			c.mustProduce("tiny", 0, "v")
+		}
+		budgettest.Want(t, n.budgets, budgets.Segments, health.StateWarning, `the topic "tiny", with 85 segments`)
+	})
+}
+
 func TestBudgetOfProducerIDs(t *testing.T) {
 	withLittleMemory(t, 1, func(t *testing.T, _ *world, n *Node, c *client) {
 		n.fill(t, budgets.ProducerIDs, func(i int) {

@@ -198,6 +198,7 @@ func (n *Node) openStorage(ctx context.Context) (err error) {
 		Durability: n.static.Ottla.Durability, FlushMethod: n.static.Ottla.FlushMethod, JournalBytes: int64(n.static.Ottla.JournalBytes),
 		JournalMaxBytes: n.static.Ottla.JournalMaxBytes(len(n.static.LogDirs)), BufferBytes: n.static.Ottla.WriteBufferBytes(),
 		OpenFilesMax: openFiles, OpenFilesLimit: openFilesLimit, LentFiles: &n.lentFiles,
+		SegmentsMax: config.MemorySegments.Of(n.static.Ottla.MemoryMax) / storage.SegmentMemory, QuotaDelay: n.quotaDelay,
 		ReserveBytes: n.static.Ottla.DiskReserve, ScrubInterval: n.static.Ottla.ScrubInterval,
 		Default: defaults, Logs: n.static.Logs, HighWatermarkInterval: n.static.Replication.CheckpointInterval,
 		Producers: n.static.Producers, OnDirFailure: func(f storage.DirFailure) { n.failures <- f }, Metrics: &n.metrics,

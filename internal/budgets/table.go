@@ -30,6 +30,7 @@ const (
 	HTTPConsumers
 	HTTPMemory
 	Partitions
+	Segments
 	ProducerIDs
 	FetchSessions
 	Scrape
@@ -198,6 +199,12 @@ var table = [Count]Row{
 		What:    "the partitions of the cluster and the node's replicas",
 		AtLimit: "new partitions get POLICY_VIOLATION",
 		advice:  "delete topics, move replicas to other brokers",
+	},
+	Segments: {
+		Name: "segments", Unit: "segments", Key: memoryMax, share: new(config.MemorySegments),
+		What:    "the segments of each replica beyond its first four, 1.5 KiB each, and at most one for every 16 inodes of a disk",
+		AtLimit: "the replicas with the most small segments let them grow to 32 MiB, which delays their retention and compaction",
+		advice:  "raise segment.ms and segment.bytes of the topics with many segments, shorten their retention",
 	},
 	ProducerIDs: {
 		Name: "producer_ids", Unit: "ids", Key: "ottla.producer.ids.max",

@@ -31,6 +31,7 @@ const (
 	MemoryWriteBuffer
 	MemoryActivity
 	MemoryParsedSchemas
+	MemorySegments
 
 	// MemoryShares is their number.
 	MemoryShares
@@ -76,6 +77,8 @@ var memoryShares = [MemoryShares]struct {
 	MemoryActivity: {2, 4, 32, 32},
 	// 192 MiB hold 4 MiB of text.
 	MemoryParsedSchemas: {24, 16, 192, 192},
+	// An eighth of 1 GiB holds 87,000 segments.
+	MemorySegments: {16, 0, 0, 256},
 }
 
 // Of returns the bytes of the share, for a value of ottla.memory.max.
