@@ -237,6 +237,7 @@ func (c *produceCall) write(r *Request, result *protocol.ProduceResponsePartitio
 		return err
 	}
 	result.BaseOffset, result.LogAppendTimeMillis, result.LogStartOffset = appended.BaseOffset, appended.LogAppendTime, appended.LogStart
+	c.h.Writes.Wrote(&c.writer, partition, appended.Surplus)
 	partition.SampleWrite(r.Received, appended.BaseOffset)
 	r.Session.activity.Wrote(activity.Write{
 		Topic: partition.TopicPartition().Topic, Version: c.version, Bytes: len(batch),

@@ -49,6 +49,19 @@ func (r delayRig) wantSent(what string, want protocol.Code, headers ...any) {
 	}
 }
 
+func TestStorageQuotaCountsDeliveredRecordsWhenSpaceIsScarce(t *testing.T) {
+	withDelays(t, 1, func(t *testing.T, r delayRig) {
+		r.set("later", "ottla.quota.storage.bytes", "50000")
+		r.send("reminder", header.DelayMs, time.Hour.Milliseconds()) // it keeps the log
+		r.sendMany(record.None, 100, 0)
+		elapse(time.Minute)
+		r.wantSent("with room on the disk", protocol.None)
+		u, _ := r.world(1).mem.Usage("/")
+		r.world(1).leaveFree(int64(u.Total-u.Free) / 4)
+		r.wantSent("with a fifth of the disk", protocol.PolicyViolation)
+	})
+}
+
 func TestStorageQuotaCountsPendingRecords(t *testing.T) {
 	withDelays(t, 1, func(t *testing.T, r delayRig) {
 		r.set("later", "ottla.quota.storage.bytes", "50000")

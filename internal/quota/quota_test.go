@@ -157,7 +157,7 @@ func TestAccountsAreBounded(t *testing.T) {
 // sizes are topics of three partitions. This node leads one of each.
 type sizes map[string]int64
 
-func (s sizes) Measure(topic string) Usage { return Usage{s[topic], 1, 3, 0} }
+func (s sizes) Measure(topic string) Usage { return Usage{Bytes: s[topic], Led: 1, Partitions: 3} }
 func (s sizes) Writable() []string         { return slices.Sorted(maps.Keys(s)) }
 
 func TestStorageOfAUser(t *testing.T) {

@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -24,7 +25,8 @@ const (
 //
 //  1. A user's size is the sum over the topics that the user may write to.
 //  2. Each node allows the share of the partitions that it leads. So nodes need not
-//     exchange sizes.
+//     exchange sizes. The shares change with each new partition, so a node also refuses a
+//     user whose replicas there, with the followers, fill the whole quota.
 //  3. Sizes are measured once in measureEvery, and writes are added meanwhile. A
 //     user's topics are listed once in listEvery. A write adds its topic at once.
 //
@@ -46,6 +48,10 @@ type Usage struct {
 	Led, Partitions int
 	// Pending is the part of Bytes that is in delay topics.
 	Pending int64
+	// Overhead is the part of Bytes that is not in batches.
+	Overhead int64
+	// Followed is the size of the partitions that this node follows.
+	Followed int64
 }
 
 func (s *storageQuotas) follow(image *metadata.Image, delta *metadata.Delta) {
@@ -132,10 +138,26 @@ func (m *Manager) Store(c Client, topic string, bytes int, topics Topics) error 
 		if err := counted.check("User", c.User, ofClient); err != nil {
 			return err
 		}
+		if held := counted.Bytes + counted.Followed; float64(held) >= ofClient {
+			return protocol.Errorf(protocol.PolicyViolation, "User %s has reached its storage quota (%s=%.0f). "+
+				"Its replicas on this broker hold %d bytes. Delete records, or raise the quota.", c.User, StorageKey, ofClient, held)
+		}
 		sum.Bytes += int64(bytes)
 	}
 	used.Bytes += int64(bytes)
 	return nil
+}
+
+// StoredMore counts what a write has taken beyond the bytes that Store has admitted.
+func (m *Manager) StoredMore(c Client, topic string, bytes int64) {
+	s := &m.storage
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, u := range [...]*Usage{s.byTopic[topic], s.byUser[c.User]} {
+		if u != nil {
+			u.Bytes += bytes
+		}
+	}
 }
 
 // check is step 2. A limit of 0 is none.
@@ -143,9 +165,13 @@ func (u *Usage) check(kind, name string, limit float64) error {
 	if limit == 0 || float64(u.Bytes) < limit*float64(u.Led)/float64(u.Partitions) {
 		return nil
 	}
+	advice := ""
+	if u.Overhead > u.Bytes/10 {
+		advice = fmt.Sprintf(" Small segments and their indexes take %d of those bytes: raise segment.ms.", u.Overhead)
+	}
 	return protocol.Errorf(protocol.PolicyViolation, "%s %s has reached its storage quota (%s=%.0f). "+
-		"Its partitions that this broker leads (%d of %d) hold %d bytes. Delete records, or raise the quota.",
-		kind, name, StorageKey, limit, u.Led, u.Partitions, u.Bytes)
+		"Its partitions that this broker leads (%d of %d) hold %d bytes. Delete records, or raise the quota.%s",
+		kind, name, StorageKey, limit, u.Led, u.Partitions, u.Bytes, advice)
 }
 
 func (s *storageQuotas) expire(now time.Duration) {
@@ -184,7 +210,10 @@ func (s *storageQuotas) userUsage(user, topic string, topics Topics) *Usage {
 		sum = new(Usage)
 		for _, name := range names {
 			u := s.topicUsage(name, topics)
-			*sum = Usage{sum.Bytes + u.Bytes, sum.Led + u.Led, sum.Partitions + u.Partitions, sum.Pending + u.Pending}
+			*sum = Usage{
+				sum.Bytes + u.Bytes, sum.Led + u.Led, sum.Partitions + u.Partitions,
+				sum.Pending + u.Pending, sum.Overhead + u.Overhead, sum.Followed + u.Followed,
+			}
 		}
 		s.listed += len(names) - len(s.writable[user])
 		s.writable[user], s.byUser[user] = names, sum

@@ -202,19 +202,36 @@ func (c *WriteCheck) measure(topic string) (u quota.Usage) {
 		u.Partitions = t.NumPartitions()
 	}
 	for i := range int32(u.Partitions) {
-		if p, err := c.Replicas.Partition(topic, i); err == nil && p.Leader() == c.NodeID {
-			u.Led, u.Bytes = u.Led+1, u.Bytes+c.size(p)
-			if p.Delay().Target != "" {
+		p, err := c.Replicas.Partition(topic, i)
+		if err != nil {
+			continue
+		}
+		overhead, delays := p.Overhead(), p.Delay().Target != ""
+		switch {
+		case p.Leader() == c.NodeID:
+			u.Led, u.Bytes, u.Overhead = u.Led+1, u.Bytes+c.size(p)+overhead, u.Overhead+overhead
+			if delays {
 				u.Pending = u.Bytes
 			}
+		case !delays: // only the leader knows what is pending
+			u.Followed += p.Size() + overhead
 		}
 	}
 	return u
 }
 
+// size leaves out most of the delivered records of a delay topic, while the disk has room for them.
 func (c *WriteCheck) size(p *replica.Partition) int64 {
-	if p.Delay().Target != "" {
+	if p.Delay().Target != "" && !p.SpaceIsScarce() {
 		return c.DelayedBytes(p)
 	}
 	return p.Size()
+}
+
+// Wrote takes the storage.Appended.Surplus of a write that Check has allowed. The next measurement
+// would be too late: until then, compressed batches can become a thousand times their size.
+func (c *WriteCheck) Wrote(w *Writer, p *replica.Partition, surplus int64) {
+	if surplus > 0 && c.Quotas.AnyStorage() {
+		c.Quotas.StoredMore(w.Account, p.TopicPartition().Topic, surplus)
+	}
 }

@@ -94,6 +94,7 @@ func (h *Host) Append(ctx context.Context, w Writer, p *replica.Partition, leade
 	if err != nil {
 		return err
 	}
+	h.Writes.Wrote(&w, p, appended.Surplus)
 	pending := replica.NewPending()
 	i := pending.Add(p, appended)
 	select {
