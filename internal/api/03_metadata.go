@@ -196,7 +196,7 @@ func (h *Handler) autoCreate(ctx context.Context, r *Request, topics []kmsg.Meta
 	if len(create.Topics) == 0 {
 		return
 	}
-	created := h.CreateTopics(ctx, create)
+	created := h.CreateTopicsFor(ctx, r.caller(), create)
 	h.recordCreated(r, facts.TopicAutoCreated, created)
 	for _, t := range created.Topics {
 		if protocol.Code(t.ErrorCode) == protocol.PolicyViolation { // the response has no field for the reason

@@ -10,5 +10,5 @@ import (
 //
 // Alter on the topic.
 func (h *Handler) createPartitions(ctx context.Context, r *Request, req *kmsg.CreatePartitionsRequest) (kmsg.Response, error) {
-	return mutate(ctx, h, r, req, h.Controller.CreatePartitions), nil
+	return mutate(h.withSender(ctx, r), h, r, req, h.Controller.CreatePartitions), nil
 }

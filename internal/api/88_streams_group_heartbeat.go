@@ -79,7 +79,7 @@ func (h *Handler) createStreamsTopics(ctx context.Context, r *Request, topics []
 		req.Topics = append(req.Topics, create)
 	}
 	var failures []string
-	for _, t := range h.CreateTopics(ctx, req).Topics {
+	for _, t := range h.CreateTopicsFor(ctx, r.caller(), req).Topics {
 		if c := protocol.Code(t.ErrorCode); c != protocol.None && c != protocol.TopicAlreadyExists && len(failures) < topicsNamed {
 			failures = append(failures, fmt.Sprintf("%s (%.500s)", t.Topic, *cmp.Or(t.ErrorMessage, new(c.Message()))))
 		}

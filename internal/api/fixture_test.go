@@ -139,7 +139,7 @@ func (x *fixture) start(cfg *config.Broker) {
 			Replicas: replicas, Config: x.config.Load, Now: time.Now, Elapsed: func() time.Duration { return time.Since(begin) },
 			Codecs: codecs, Log: log, CreateInternalTopic: x.h.CreateInternalTopic,
 		},
-		Code: CoordinatorCode, CreateTopics: x.h.CreateTopics, Outdated: func() bool { return false },
+		Code: CoordinatorCode, CreateTopics: x.h.CreateTopicsFor, Outdated: func() bool { return false },
 	})
 	x.h.Groups = group.NewCoordinator(group.Options{
 		NodeID: cfg.NodeID, Replicas: replicas, Config: x.config.Load, Now: time.Now, Elapsed: func() time.Duration { return time.Since(begin) },

@@ -1,8 +1,10 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"reflect"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,12 +18,29 @@ import (
 
 // This file has the rights for the configs by which the broker writes for a user. Each write asks again.
 
-// withSender lets the controller note for whom a config is set.
+// withSender lets the controller note for whom a config is set, and whose partitions it counts.
 func (h *Handler) withSender(ctx context.Context, r *Request) context.Context {
-	if h.Authorizer == nil && r.Principal == Anonymous {
-		return ctx
+	charged := cmp.Or(r.Session.charged, r.Principal)
+	if h.fromNode(r) {
+		charged = "" // whatever its login is
 	}
-	return controller.WithSender(ctx, controller.Sender{Caller: r.caller(), Authorizer: h.Authorizer})
+	return h.withCaller(ctx, r.caller(), charged)
+}
+
+// fromNode tells whether a node asks the controller in its own name.
+func (h *Handler) fromNode(r *Request) bool {
+	return r.Session.Controller && !r.forwarded && h.probes(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
+}
+
+func (h *Handler) withCaller(ctx context.Context, caller acl.Caller, charged string) context.Context {
+	s := controller.Sender{Caller: caller, Authorizer: h.Authorizer}
+	if h.Authorizer == nil && caller.Principal == Anonymous {
+		s = controller.Sender{}
+	}
+	if name, isUser := strings.CutPrefix(charged, "User:"); isUser {
+		s.User = name
+	}
+	return controller.WithSender(ctx, s)
 }
 
 // createdTargets requires Write on the target of each new delay topic.

@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/protocol"
+	"ottla/internal/record"
 )
 
 // setQuota sets the default quota of an entity type.
@@ -177,6 +178,54 @@ func TestStorageQuota(t *testing.T) {
 		c.mustCreate("t", 1)
 		c.mustProduce("t", 0, strings.Repeat("x", 1000))
 		c.mustProduce("t", 0, "the quota went with its topic")
+	})
+}
+
+// No config lets a topic pass its quota by much, not even until the next measurement.
+func TestStorageQuotaCountsWhatIsOnDisk(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, w *world) {
+		n := w.start()
+		defer w.close(n)
+		c := w.connect(n)
+		compressed := record.BuilderOptions{Compression: record.Gzip, Codecs: record.NewCodecs()}
+		for key, value := range map[string]string{"segment.index.bytes": "4", "compression.type": "uncompressed"} {
+			c.mustCreate(key, 1, "ottla.quota.storage.bytes", "160000", key, value)
+			taken := 0
+			for ; taken < 100; taken++ {
+				req := produceOf(key, 0, 1, delayedBatch(compressed, nil, strings.Repeat("x", 16_000)))
+				if ask[*kmsg.ProduceResponse](c, 9, req).Topics[0].Partitions[0].ErrorCode != 0 {
+					break
+				}
+			}
+			if taken < 10 || taken > 14 {
+				t.Errorf("with %s=%s the topic takes %d batches", key, value, taken)
+			}
+			<-time.After(2 * time.Second)
+			_, code := c.produce(key, 0, "v")
+			wantCode(t, key+", measured", int16(code), protocol.PolicyViolation)
+		}
+	})
+}
+
+// A broker that is not the controller tells it for whom it creates a topic.
+func TestQuotaOfPartitionsOnEachBroker(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.connect(1).setQuota("user", "ottla.quota.partitions", 1)
+		for id := int32(1); id <= 3; id++ {
+			user := c.connect(id)
+			ask[*kmsg.MetadataResponse](user, 12, &kmsg.MetadataRequest{
+				AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("a")}, {Topic: new("b")}},
+			})
+			if img := c.nodes[id].controller.Image(); img.TopicByName("a") == nil || img.TopicByName("b") != nil {
+				t.Errorf("broker %d has not created exactly the first topic", id)
+			}
+			wantCode(t, "a topic", int16(user.create("c", 1)), protocol.PolicyViolation)
+			grow := &kmsg.CreatePartitionsRequest{TimeoutMillis: 30_000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "a", Count: 2}}}
+			wantCode(t, "a partition", ask[*kmsg.CreatePartitionsResponse](user, 3, grow).Topics[0].ErrorCode, protocol.PolicyViolation)
+		}
+		c.connect(1).findCoordinator("internal topics are free")
 	})
 }
 

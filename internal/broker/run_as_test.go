@@ -73,7 +73,7 @@ func (c *cluster) wantValues(leader int32, topic string, want ...string) {
 }
 
 // withTeam has t on node 1, and dlq.t on node 2. ann has sent the letters of g there, through a broker that forwards.
-func withTeam(t *testing.T, test func(t *testing.T, c *cluster)) {
+func withTeam(t *testing.T, test func(t *testing.T, c *cluster), set ...string) {
 	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.place("t", 1)
@@ -84,7 +84,7 @@ func withTeam(t *testing.T, test func(t *testing.T, c *cluster)) {
 		wantCode(t, "the group's configs", int16(c.connectAs(ann, c.others(c.active())[0]).setConfigs(kmsg.ConfigResourceTypeGroupConfig, "g", own)), protocol.None)
 		c.settle()
 		test(t, c)
-	}, append([]string{config.GroupsClaim + "=groups"}, withACLs...)...)
+	}, slices.Concat([]string{config.GroupsClaim + "=groups"}, withACLs, set)...)
 }
 
 func TestLettersHaveTheRightsAndQuotasOfTheirUser(t *testing.T) {
@@ -111,6 +111,19 @@ func TestLettersHaveTheRightsAndQuotasOfTheirUser(t *testing.T) {
 		c.awaitFinding(1, "User ann has reached its storage quota")
 		c.wantValues(2, "dlq.t", "bad")
 	})
+}
+
+func TestNewDeadLetterTopicCountsForItsUser(t *testing.T) {
+	withTeam(t, func(t *testing.T, c *cluster) {
+		admin := c.connect(1)
+		admin.setQuota("user", quota.PartitionsKey, 1)
+		c.settle()
+		code := c.connectAs(ann, 1).setConfigs(kmsg.ConfigResourceTypeGroupConfig, "g", map[string]string{config.DeadLetterTopic: "dlq.t.new"})
+		wantCode(t, "a topic that does not exist", int16(code), protocol.None)
+		admin.mustProduce("t", 0, "bad")
+		c.reject(t, 1)
+		c.awaitFinding(1, "User ann has 2 partitions, and 1 more would exceed its quota")
+	}, "errors.deadletterqueue.auto.create.topics.enable=true")
 }
 
 func TestMemberOfTwoTeamsCannotJoinThem(t *testing.T) {

@@ -80,7 +80,7 @@ func (n *Node) listGroups(ctx context.Context, req *kmsg.ListGroupsRequest) *kms
 
 func (n *Node) openShares() service.Service {
 	n.shares = share.NewManager(share.Options{
-		Host: n.host, Code: api.LoggedCoordinatorCode(n.env.Log, share.Topic), CreateTopics: n.handler.CreateTopics, Outdated: n.outdated,
+		Host: n.host, Code: api.LoggedCoordinatorCode(n.env.Log, share.Topic), CreateTopics: n.handler.CreateTopicsFor, Outdated: n.outdated,
 		ListGroups: n.listGroups,
 	})
 	return n.shares

@@ -31,6 +31,7 @@ func (a *App) quota() *cobra.Command {
   request_percentage          time of a broker; 100 is one thread
   controller_mutation_rate    partitions created or deleted per second
   ottla.quota.storage.bytes   total size of the topics that the user may write to
+  ottla.quota.partitions      partitions of the topics that the user may write to, create or alter
   connection_creation_rate    connections per second and broker; for addresses only`,
 		Args: usageArgs(cobra.NoArgs), RunE: needCommand,
 		Example: example("ottla quota set --user alice producer_byte_rate=1MiB"),

@@ -20,7 +20,8 @@ var (
 		{Name: "user", Label: "User", Hint: "alice or " + client.DefaultEntity}, {Name: "client-id", Label: "Client id", Hint: "shop or " + client.DefaultEntity},
 		{Name: "ip", Label: "IP address", Hint: "for connections only"},
 		{Name: "quota", Label: "Quota", Choices: []string{
-			"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "ottla.quota.storage.bytes", "connection_creation_rate",
+			"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "ottla.quota.storage.bytes",
+			"ottla.quota.partitions", "connection_creation_rate",
 		}},
 		quotaValue,
 	}

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 
@@ -63,8 +64,8 @@ func (a *additions) addReplicas(broker int32, n int) {
 	a.replicas[broker] += n
 }
 
-// admitPartitions checks new partitions against the memory of the nodes, and then against
-// the mutation quota.
+// admitPartitions checks new partitions against the sender's quota of partitions, the memory of
+// the nodes, and then the mutation quota.
 func (v *view) admitPartitions(topic string, partitions []assignment) error {
 	more := additions{partitions: len(partitions)}
 	for _, a := range partitions {
@@ -86,7 +87,7 @@ func (v *view) admitReplicas(topic string, brokers []int32) error {
 
 // admit counts what it accepts towards the later parts of the same request.
 func (v *view) admit(topic string, more additions) error {
-	err := v.checkMemory(topic, more)
+	err := cmp.Or(v.checkPartitionQuota(topic, more.partitions), v.checkMemory(topic, more))
 	if err == nil && more.partitions > 0 {
 		err = v.mutate(more.partitions)
 	}

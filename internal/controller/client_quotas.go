@@ -1,11 +1,13 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/acl"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/quota"
@@ -16,13 +18,9 @@ import (
 func (c *Controller) AlterClientQuotas(ctx context.Context, req *kmsg.AlterClientQuotasRequest) *kmsg.AlterClientQuotasResponse {
 	var records []metadata.Message
 	errs := make([]error, len(req.Entries))
-	ignored := checkOnlyOttla(&view{img: c.Image(), nodeID: c.o.NodeID}, protocol.InvalidRequest, quota.StorageKey)
-	limitsStorage := func(op kmsg.AlterClientQuotasRequestEntryOp) bool { return op.Key == quota.StorageKey && !op.Remove }
+	nodes := c.viewOfNodes()
 	for i := range req.Entries {
-		more, err := quotaRecords(&req.Entries[i])
-		if ignored != nil && slices.ContainsFunc(req.Entries[i].Ops, limitsStorage) {
-			more, err = nil, ignored
-		}
+		more, err := quotaRecords(nodes, &req.Entries[i])
 		if errs[i] = err; !req.ValidateOnly && len(records) <= maxRecordsPerBatch {
 			records = append(records, more...)
 		}
@@ -43,8 +41,8 @@ func (c *Controller) AlterClientQuotas(ctx context.Context, req *kmsg.AlterClien
 	return resp
 }
 
-// quotaRecords decides one entry. The records do not depend on the metadata.
-func quotaRecords(entry *kmsg.AlterClientQuotasRequestEntry) (records []metadata.Message, err error) {
+// quotaRecords decides one entry. Of the metadata it needs only the nodes.
+func quotaRecords(v *view, entry *kmsg.AlterClientQuotasRequestEntry) (records []metadata.Message, err error) {
 	entity := make([]metadata.QuotaEntity, len(entry.Entity))
 	for i, part := range entry.Entity {
 		entity[i] = metadata.QuotaEntity{EntityType: part.Type, EntityName: part.Name}
@@ -59,7 +57,7 @@ func quotaRecords(entry *kmsg.AlterClientQuotasRequestEntry) (records []metadata
 		} else {
 			record.Value = op.Value
 		}
-		if err := quota.CheckValue(entity, op.Key, op.Value); err != nil {
+		if err := cmp.Or(v.checkQuotaSupport(op), quota.CheckValue(entity, op.Key, op.Value)); err != nil {
 			return nil, err
 		}
 		if slices.ContainsFunc(entry.Ops[:i], func(o kmsg.AlterClientQuotasRequestEntryOp) bool { return o.Key == op.Key }) {
@@ -68,6 +66,63 @@ func quotaRecords(entry *kmsg.AlterClientQuotasRequestEntry) (records []metadata
 		records = append(records, record)
 	}
 	return records, nil
+}
+
+// checkQuotaSupport refuses a quota that some node would ignore.
+func (v *view) checkQuotaSupport(op kmsg.AlterClientQuotasRequestEntryOp) error {
+	switch {
+	case op.Remove:
+	case op.Key == quota.StorageKey:
+		return checkOnlyOttla(v, protocol.InvalidRequest, op.Key)
+	case op.Key == quota.PartitionsKey:
+		return v.checkPolicySupport(protocol.InvalidRequest, op.Key)
+	}
+	return nil
+}
+
+// heldPartitions is what a request knows of its sender's quota of partitions.
+type heldPartitions struct{ limit, existing int64 }
+
+// checkPartitionQuota refuses partitions beyond the sender's quota. v.admitted has those of the
+// request's earlier topics.
+func (v *view) checkPartitionQuota(topic string, more int) error {
+	if v.sender.User == "" || more == 0 || v.isInternal(topic) {
+		return nil
+	}
+	if v.held == nil {
+		v.held = new(v.countHeld())
+	}
+	held := v.held.existing + int64(v.admitted.partitions)
+	if v.held.limit == 0 || held+int64(more) <= v.held.limit {
+		return nil
+	}
+	return protocol.Errorf(protocol.PolicyViolation,
+		"User %s has %d partitions, and %d more would exceed its quota (%s=%d). Ask for fewer partitions, delete topics, or have the quota raised.",
+		v.sender.User, held, more, quota.PartitionsKey, v.held.limit)
+}
+
+// countHeld counts the topics that the sender may write to, as the storage quota does, and those that it
+// may create or grow. So nothing that the sender adds escapes, and the members of a team share one count.
+//
+// A default quota spares whoever may change quotas. Such a user mostly has rights on all topics.
+func (v *view) countHeld() (held heldPartitions) {
+	s := &v.sender
+	may := func(op acl.Operation, t acl.ResourceType, name string) bool {
+		return s.Authorizer.Probe(s.Caller, op, t, name)
+	}
+	limit, own := quota.PartitionLimit(v.img, s.User)
+	if limit == 0 || !own && s.Authorizer != nil && may(acl.AlterConfigs, acl.Cluster, acl.ClusterName) {
+		return held
+	}
+	all := may(acl.Create, acl.Cluster, acl.ClusterName)
+	for t := range v.img.Topics() {
+		counts := all || may(acl.Write, acl.Topic, t.Name) || may(acl.Create, acl.Topic, t.Name) || may(acl.Alter, acl.Topic, t.Name)
+		if counts && !v.isInternal(t.Name) {
+			held.existing += int64(t.NumPartitions())
+		}
+	}
+	held.limit = limit
+	return held
 }
 
 // MutationQuota charges the partitions of one topic that are created or deleted.

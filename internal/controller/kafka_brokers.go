@@ -106,8 +106,10 @@ func Extensions(img *metadata.Image) []string {
 		}
 	}
 	for q := range img.ClientQuotas() {
-		if _, ok := q.Values[quota.StorageKey]; ok {
-			used[quota.StorageKey] = true
+		for _, name := range []string{quota.StorageKey, quota.PartitionsKey} {
+			if _, ok := q.Values[name]; ok {
+				used[name] = true
+			}
 		}
 	}
 	return slices.Sorted(maps.Keys(used))

@@ -48,5 +48,5 @@ func changeMirrorValues(v *view, c *MirrorValues) ([]metadata.Message, error) {
 		}
 		entry.Ops = append(entry.Ops, op)
 	}
-	return quotaRecords(&entry)
+	return quotaRecords(v, &entry)
 }

@@ -15,10 +15,12 @@ import (
 	"ottla/internal/runas"
 )
 
-// Sender is the user who asks for a change of configs. The zero value is nobody in particular.
+// Sender is the user who asks for a change of topics or configs. The zero value is nobody in particular.
 type Sender struct {
 	acl.Caller
 	Authorizer *acl.Authorizer
+	// User is the name whose quota of partitions applies. It is empty for a node.
+	User string
 }
 
 type senderKey struct{}

@@ -45,6 +45,8 @@ type view struct {
 	changed topicrule.State
 	// quota is the mutation quota of the request; nil is none.
 	quota MutationQuota
+	// held is computed from img on first use.
+	held *heldPartitions
 	// sender asks for the decision, unless a mirror does.
 	sender    Sender
 	forMirror bool

@@ -180,16 +180,18 @@ func CheckEntity(entity []metadata.QuotaEntity) error {
 // CheckValue refuses a quota that a valid entity cannot have, with INVALID_REQUEST.
 func CheckValue(entity []metadata.QuotaEntity, name string, value float64) error {
 	switch kind := Kind(slices.Index(keys, name)); {
-	case kind < 0 || (kind == Connection) != (entity[0].EntityType == typeIP):
+	case name == PartitionsKey && !isUser(entity):
+		return invalid("Only a user can have the quota %s. Name a user or the default user, without a client id.", name)
+	case kind < 0 && name != PartitionsKey || (kind == Connection) != (entity[0].EntityType == typeIP):
 		return invalid("Invalid configuration key %.100s", name)
 	case value <= 0 || math.IsNaN(value):
 		return invalid("Quota %s must be greater than 0", name)
-	case kind == Connection && value > math.MaxInt32:
+	case (kind == Connection || name == PartitionsKey) && value > math.MaxInt32:
 		return invalid("Proposed value for %s is too large for an INT.", name)
 	case (kind == Request || kind == Mutation) && !math.IsInf(value, 1):
 	case value > math.MaxInt64:
 		return invalid("Proposed value for %s is too large for a LONG.", name)
-	case math.Mod(value, 1) > 1e-6:
+	case math.Mod(value, 1) > 1e-6, name == PartitionsKey && value < 1:
 		return invalid("%s cannot be a fractional value.", name)
 	}
 	return nil

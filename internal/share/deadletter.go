@@ -15,6 +15,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
+	"ottla/internal/protocol"
 	"ottla/internal/runas"
 	"ottla/internal/service"
 	"ottla/internal/share/inflight"
@@ -179,7 +180,11 @@ func (o *Options) deadLetterTopic(ctx context.Context, w *service.Writer, name s
 			Topic: name, NumPartitions: -1, ReplicationFactor: -1,
 			Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: consent, Value: new("true")}},
 		}}
-		o.CreateTopics(ctx, req)
+		for _, t := range o.CreateTopics(ctx, w.User, req).Topics {
+			if protocol.Code(t.ErrorCode) == protocol.PolicyViolation && t.ErrorMessage != nil {
+				return nil, nil, fmt.Errorf("topic %s is not created: %s", name, *t.ErrorMessage)
+			}
+		}
 	}
 	img := o.Image()
 	topic := img.TopicByName(name)

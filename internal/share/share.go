@@ -18,6 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/acl"
 	"ottla/internal/config"
 	"ottla/internal/protocol"
 	"ottla/internal/service"
@@ -31,8 +32,8 @@ const Topic = config.ShareTopic
 // Options are the dependencies of the package.
 type Options struct {
 	service.Host
-	// CreateTopics creates dead-letter topics.
-	CreateTopics func(context.Context, *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse
+	// CreateTopics creates dead-letter topics for a user.
+	CreateTopics func(context.Context, acl.Caller, *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse
 	// ListGroups asks the group coordinator of this node.
 	ListGroups func(context.Context, *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse
 	// Code maps the error of a shard that did not answer.
