@@ -1,11 +1,13 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"net"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -240,14 +242,21 @@ func (n *Node) closeQuorum() (err error) {
 // that only lost a connection to send its next heartbeat.
 const probeDelay = 100 * time.Millisecond
 
-// refuses tells whether no process listens at any address of a broker.
+// refuses tells whether no process listens at a broker's address for other brokers. Its other
+// addresses may be those of a load balancer, which accepts connections for a dead broker too.
+// A controller that was not told the name of that listener asks all of them.
 func (n *Node) refuses(b *metadata.Broker) bool {
 	ctx, cancel := context.WithTimeout(n.expelled, n.static.Metadata.BrokerSessionTimeout)
 	defer cancel()
 	if !xsync.Sleep(ctx, probeDelay) {
 		return false
 	}
-	for _, l := range b.Listeners {
+	named, _, _ := n.static.Value("inter.broker.listener.name")
+	listeners := b.Listeners
+	if l, ok := b.Listener(cmp.Or(n.static.InterBrokerListener, strings.ToUpper(strings.TrimSpace(named)))); ok {
+		listeners = []metadata.BrokerEndpoint{l}
+	}
+	for _, l := range listeners {
 		conn, err := n.env.Dial(ctx, "tcp", net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))
 		if err == nil {
 			_ = conn.Close() // nothing was sent
