@@ -6,5 +6,5 @@
 // it waiting.
 //
 // Handshakes decides which TLS handshake may compute. Grace decides when a client has kept the
-// listener waiting for too long.
+// listener waiting for too long. ReadProxyHeader finds the client behind a load balancer.
 package admission

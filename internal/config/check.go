@@ -18,6 +18,9 @@ func (b *Broker) check(v *values) *Error {
 	if fail := b.checkCordoned(); fail != nil {
 		return fail
 	}
+	if fail := b.checkProxyNetworks(v); fail != nil {
+		return fail
+	}
 	if fail := b.checkIdle(v); fail != nil {
 		return fail
 	}

@@ -94,6 +94,11 @@ var ottlaKeys = []Key{
 		"Proxies whose header X-Forwarded-For names the client. That address then counts for the limit of failed logins, "+
 			"the log, the audit log and the hosts of ACLs. Every program at one of these addresses can claim another address.",
 		networkList, used),
+	key(proxyNetworks, List, "",
+		"Load balancers whose connections must begin with a header of the PROXY protocol, version 1 or 2. The client's address in it "+
+			"then counts for ACLs, limits and logs. Set it for one listener, with the prefix listener.name.NAME. "+
+			"Every program at one of these addresses can claim another address.",
+		networkList, used),
 	key("ottla.http.connections.max", Int, "0",
 		"Maximum number of connections of the HTTP listener, at least 64. Further ones wait. Records over HTTP add up to 256 of their own. "+
 			"0: 2048, or fewer if ottla.memory.max is below 1 GiB or the process may open few files (ulimit -n).",

@@ -50,5 +50,5 @@ func isUsed(name, value string) bool {
 	case name == "replica.selector.class":
 		return slices.Contains([]string{"", RackAwareReplicaSelector, defaultReplicaSelector}, trim(value))
 	}
-	return k.Used && (k.Name == name || k.Subject == "TLS" || k.Subject == "SASL" || slices.Contains(listenerLimits, k.Name))
+	return k.Used && (k.Name == name || k.Subject == "TLS" || k.Subject == "SASL" || k.Name == proxyNetworks || slices.Contains(listenerLimits, k.Name))
 }

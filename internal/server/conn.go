@@ -214,7 +214,7 @@ func (c *conn) tune() {
 	if !ok {
 		return
 	}
-	if n := sendBuffer(c.server.config.SendBufferBytes, c.session.Peer.Addr(), addrPort(tcp.LocalAddr()).Addr()); n > 0 {
+	if n := sendBuffer(c.server.config.SendBufferBytes, addrPort(tcp.RemoteAddr()).Addr(), addrPort(tcp.LocalAddr()).Addr()); n > 0 {
 		_ = tcp.SetWriteBuffer(n) // a hint
 	}
 	if n := c.server.config.ReceiveBufferBytes; n > 0 && n != kafkaBufferBytes {

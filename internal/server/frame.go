@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"ottla/internal/admission"
 	"ottla/internal/api"
 	"ottla/internal/protocol"
 )
@@ -74,6 +75,8 @@ func (c *conn) readFrame() error {
 	}
 	size := int32(binary.BigEndian.Uint32(c.unread()))
 	switch limit := c.server.config.RequestMaxBytes; {
+	case c.header == (protocol.RequestHeader{}) && admission.IsProxyHeader(c.unread()):
+		return c.unexpectedHeader()
 	case size < 0:
 		return violation("a request of %d bytes", size)
 	case size < minFrame:

@@ -30,6 +30,9 @@ type listener struct {
 	security        *security.Listener
 	unauthenticated unauthenticatedConns
 	handshakes      *admission.Handshakes
+	balancers       balancers
+	// admitting is held by admit, whose pauses are meant for the whole listener.
+	admitting chan struct{}
 	// protected listeners do not wait because of max.connections: the brokers of
 	// the cluster connect to them (KIP-402).
 	protected bool
@@ -52,6 +55,7 @@ func (s *Server) listen(c config.Listener) (*listener, error) {
 		Listener: opened, server: s, config: c, limits: s.limits[0], kind: api.OnBroker,
 		security: s.options.Security.Listener(c.Name), handshakes: admission.NewHandshakes(s.processors, s.options.Now),
 		unauthenticated: unauthenticatedConns{freed: make(chan struct{}, 1), byOrigin: map[netip.Addr]*list.List{}},
+		balancers:       newBalancers(s.options.Config, c.Name), admitting: make(chan struct{}, 1),
 	}
 	if c.Controller {
 		l.limits, l.kind = s.limits[1], api.OnController
@@ -85,7 +89,12 @@ func (l *listener) accept() {
 		switch {
 		case err == nil:
 			pause = acceptPauseMin
-			l.admit(accepted)
+			l.resetOnClose(accepted)
+			if peer := addrPort(accepted.RemoteAddr()); l.balancers.contain(peer) {
+				l.admitProxied(accepted, peer)
+			} else {
+				l.admit(accepted, peer)
+			}
 		case l.server.closing.Load() || errors.Is(err, net.ErrClosed):
 			return
 		default:
@@ -100,9 +109,9 @@ func (l *listener) accept() {
 }
 
 // admit serves an accepted connection, or closes it if its address has too many.
-func (l *listener) admit(accepted net.Conn) {
-	l.resetOnClose(accepted)
-	peer := addrPort(accepted.RemoteAddr())
+func (l *listener) admit(accepted net.Conn, peer netip.AddrPort) {
+	l.admitting <- struct{}{}
+	defer func() { <-l.admitting }()
 	if l.lacksTLSMemory() {
 		l.server.tlsRefusals.Add(1)
 		l.server.log.Warn("connection refused", "listener", l.config.Name, "peer", peer.String(),

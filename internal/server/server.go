@@ -8,8 +8,8 @@
 //
 // Start reading at conn.go (a connection), then frame.go (reading a request),
 // replies.go (the order of replies), write.go (writing), budget.go and limits.go
-// (limits of memory and connections), watch.go (timeouts), and unauthenticated.go, tls.go
-// and login.go (authentication).
+// (limits of memory and connections), watch.go (timeouts), proxy.go (load balancers), and
+// unauthenticated.go, tls.go and login.go (authentication).
 package server
 
 import (

@@ -137,6 +137,8 @@ func (c *conn) handshake() error {
 		return crowding(admission.ErrOverloaded.Error())
 	case err != nil && (t.socket.received == 0 || c.ctx.Err() != nil): // a health check, or the shutdown
 		return c.ended(err, false)
+	case errors.As(err, &header) && admission.IsProxyHeader(header.RecordHeader[:]):
+		return c.unexpectedHeader()
 	case errors.As(err, &header) && header.Conn != nil:
 		_, _ = io.WriteString(t.socket, unexpectedMessage) // the connection ends in any case
 		return c.loginFailed("TLS", errors.New("the client does not speak TLS; check its security.protocol"))
