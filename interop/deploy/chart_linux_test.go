@@ -31,6 +31,8 @@ func TestBadValues(t *testing.T) {
 		"sso.issuer=i,sso.clientId=c,sso.url=u,sso.secret=s":  "all rights",
 		"auth.clientCertificates.caSecret=s":                  "needs auth.secret",
 		"external.bootstrap.enabled=true":                     "need external.type",
+		"external.externalTrafficPolicy=Local":                "set external.type",
+		"external.externalTrafficPolicy=local":                "must be one of",
 		"bucket.backup=true":                                  "bucket.url is missing",
 		"external.type=NodePort":                              "anybody",
 		"brokers.drained={1}":                                 "would run",
@@ -93,6 +95,16 @@ func TestRackFromZone(t *testing.T) {
 	check := set.list("spec.template.spec.initContainers")[0]["command"].([]any)[2].(string)
 	run(t, "env", "ZONE=a", "sh", "-c", check)
 	refused(t, "Label the machine m1", "env", "ZONE=", "MACHINE=m1", "sh", "-c", check)
+}
+
+func TestExternalTrafficPolicy(t *testing.T) {
+	begin(t)
+	const outside = "external.type=NodePort,external.insecure=true,external.bootstrap.enabled=true"
+	for values, want := range map[string]int{outside: 0, outside + ",external.externalTrafficPolicy=Local": 4} {
+		if got := strings.Count(run(t, template(t, "--set", values)...), "\n  externalTrafficPolicy: "); got != want {
+			t.Errorf("%d services have a policy with %s, want %d", got, values, want)
+		}
+	}
 }
 
 func TestTLSSecretOfKubernetes(t *testing.T) {

@@ -92,6 +92,8 @@ external:
   # A secret of the type kubernetes.io/tls with another certificate for clients outside, such as one of a public authority.
   tlsSecret: ""
   sourceRanges: []
+  # Local lets the brokers see the addresses of clients. Empty is Kubernetes' default, Cluster.
+  externalTrafficPolicy: ""
   # Of each service. {host} stands for the broker's name.
   annotations: {}
   # Allows outside access without auth.secret.

@@ -70,6 +70,9 @@
   {{- if and (eq .type "LoadBalancer") (ne (len .hosts) (len (uniq .hosts))) }}
     {{- fail "external.hosts has a name twice: each load balancer needs its own" }}
   {{- end }}
+  {{- if and .externalTrafficPolicy (not .type) }}
+    {{- fail "external.externalTrafficPolicy has no effect: set external.type" }}
+  {{- end }}
   {{- if and .sourceRanges (ne .type "LoadBalancer") }}
     {{- fail "external.sourceRanges works only with external.type=LoadBalancer" }}
   {{- end }}

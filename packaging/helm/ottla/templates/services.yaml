@@ -55,6 +55,9 @@ metadata:
   annotations: {{ toJson $external.annotations | replace "{host}" ($external.bootstrap.host | default "") }}
 spec:
   type: {{ $external.type }}
+  {{- with $external.externalTrafficPolicy }}
+  externalTrafficPolicy: {{ . }}
+  {{- end }}
   {{- with $external.sourceRanges }}
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}
@@ -81,6 +84,9 @@ spec:
   type: {{ $external.type }}
   # A broker may lead partitions before its pod is ready.
   publishNotReadyAddresses: true
+  {{- with $external.externalTrafficPolicy }}
+  externalTrafficPolicy: {{ . }}
+  {{- end }}
   {{- with $external.sourceRanges }}
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}
