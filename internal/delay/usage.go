@@ -12,6 +12,7 @@ import (
 const keptShare = 10
 
 // Usage is service.WriteCheck.DelayedBytes: the size of the pending records, and of those that the leader has not read yet.
+// If space is scarce, it is all that the partition has on disk, with its temporary files.
 func (s *Service) Usage(p *replica.Partition) int64 {
 	kept := p.SizeFrom(0)
 	l := s.leaderOf(p)
@@ -22,8 +23,11 @@ func (s *Service) Usage(p *replica.Partition) int64 {
 		return kept
 	}
 	l.mu.Lock()
-	pending, seen := l.status.pendingBytes, l.status.seen
+	pending, seen, temporary := l.status.pendingBytes, l.status.seen, l.status.DiskBytes
 	l.mu.Unlock()
+	if p.SpaceIsScarce() {
+		return p.Size() + temporary
+	}
 	return max(pending+p.SizeFrom(seen), kept/keptShare)
 }
 

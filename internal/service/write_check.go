@@ -220,9 +220,8 @@ func (c *WriteCheck) measure(topic string) (u quota.Usage) {
 	return u
 }
 
-// size leaves out most of the delivered records of a delay topic, while the disk has room for them.
 func (c *WriteCheck) size(p *replica.Partition) int64 {
-	if p.Delay().Target != "" && !p.SpaceIsScarce() {
+	if p.Delay().Target != "" {
 		return c.DelayedBytes(p)
 	}
 	return p.Size()
