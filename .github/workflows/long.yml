@@ -57,7 +57,7 @@ jobs:
       - uses: ./.github/actions/prepare
       - run: make test-long STEPS="$STEP"
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v6
         with:
           name: ${{ matrix.step }}
           include-hidden-files: true

@@ -26,7 +26,7 @@ jobs:
           grep -Fx "const release = \"$version\"" internal/cli/version.go
           grep -E "^## $version - [0-9-]{10}$" CHANGELOG.md
       - run: make dist-check
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: dist
           path: dist
@@ -40,7 +40,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v7
         with:
           name: dist
       - env:

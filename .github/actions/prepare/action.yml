@@ -8,7 +8,7 @@ runs:
       with:
         go-version-file: .go-version
         cache-dependency-path: "**/go.sum"
-    - uses: mamba-org/setup-micromamba@v2 # for MinIO
+    - uses: mamba-org/setup-micromamba@v3 # for MinIO
       with:
         init-shell: none
     - shell: bash
