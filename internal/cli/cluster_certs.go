@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/netip"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -59,7 +60,7 @@ func (c *certsRun) run(nodes []string) error {
 	taken := []string{"ca", "ca-key", nodeName}
 	for i, name := range slices.Concat(nodes, c.clients) {
 		if i < len(nodes) {
-			name, _, _ = strings.Cut(name, ",")
+			name, _ = hostsOf(name)
 		}
 		if !valid.MatchString(name) || slices.Contains(taken, strings.ToLower(name)) {
 			return usagef("%q is not a valid name, or is taken", name)
@@ -71,13 +72,28 @@ func (c *certsRun) run(nodes []string) error {
 		return err
 	}
 	for _, node := range nodes {
-		hosts := strings.Split(node, ",")
-		err = errors.Join(err, c.issue(ca, hosts[0], nodeName, hosts, nodeSecurity))
+		file, hosts := hostsOf(node)
+		err = errors.Join(err, c.issue(ca, file, nodeName, hosts, nodeSecurity))
 	}
 	for _, name := range c.clients {
 		err = errors.Join(err, c.issue(ca, name, name, nil, "security.protocol=SSL\n"))
 	}
 	return err
+}
+
+// hostsOf returns the hosts of a node, and the name of its files. An IPv6 address may have brackets.
+// Its files have underscores, because Windows and scp give a colon another meaning.
+func hostsOf(node string) (file string, hosts []string) {
+	hosts = strings.Split(node, ",")
+	file = hosts[0]
+	for i, host := range hosts {
+		if ip, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil && ip.Is6() {
+			if hosts[i] = ip.WithZone("").String(); i == 0 {
+				file = strings.ReplaceAll(hosts[0], ":", "_")
+			}
+		}
+	}
+	return file, hosts
 }
 
 const nodeSecurity = `listener.security.protocol.map=SSL:SSL,SASL_SSL:SASL_SSL,CONTROLLER:SSL

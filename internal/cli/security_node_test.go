@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/security"
 	"ottla/internal/testkit/securitytest"
 	"ottla/ottlatest"
 )
@@ -34,6 +35,13 @@ func TestSecurityCommands(t *testing.T) {
 	}
 	step("cluster certs 127.0.0.1 --dir DIR", 0, "ca-key.pem")
 	step("cluster certs --client admin --dir DIR", 0, `^\S+admin.pem \S+admin.properties$`)
+	step("cluster certs ::1 [2001:DB8::7],kafka7 --dir DIR", 0, `__1.pem \S+__1.properties \S+2001_db8__7.pem`)
+	step("cluster certs ::2 [0::2] --dir DIR", 2, "is taken")
+	if text, _ := os.ReadFile(dir + "/2001_db8__7.pem"); len(text) > 0 {
+		if pair, err := security.ParseKeyPair(text); err != nil || pair.Certificate.VerifyHostname("2001:db8::7") != nil {
+			t.Errorf("the certificate lacks its IPv6 address: %v", err)
+		}
+	}
 	step("cluster certs --client ca --dir DIR", 2, "is taken")
 	settings := map[string]string{"listeners": "SSL://127.0.0.1:0", "sasl.enabled.mechanisms": "SCRAM-SHA-512", "delegation.token.secret.key": "k"}
 	text, _ := os.ReadFile(dir + "/127.0.0.1.properties")
