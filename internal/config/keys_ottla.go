@@ -53,7 +53,7 @@ var ottlaKeys = []Key{
 	key("ottla.memory.max", Long, "0",
 		"Soft limit of the memory of the process, in bytes. Files in the page cache do not count. "+
 			"0: GOMEMLIMIT or, on Linux, a quarter of the machine's memory or of the limit of its control "+
-			"group. Requests, TLS connections, groups and other uses each have a share of it.",
+			"group (memory.max or memory.high). Requests, TLS connections, groups and other uses each have a share of it.",
 		atLeast(0), used),
 	key("ottla.delay.memory.bytes", Long, "67108864",
 		"Bytes of memory for the pending records of the delay topics that a broker leads. Each partition gets an equal share, "+

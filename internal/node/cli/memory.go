@@ -85,15 +85,18 @@ func groupLimits(root fs.FS) (names []string) {
 		if len(parts) != 3 {
 			continue
 		}
-		top, file := "sys/fs/cgroup", "memory.max"
+		// Above memory.high the kernel slows the process down until it all but stands still.
+		top, files := "sys/fs/cgroup", []string{"memory.max", "memory.high"}
 		switch {
 		case parts[1] == "memory":
-			top, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
+			top, files = "sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"}
 		case parts[1] != "":
 			continue
 		}
 		for group := path.Clean("/" + parts[2]); ; group = path.Dir(group) {
-			names = append(names, path.Join(top, group, file))
+			for _, file := range files {
+				names = append(names, path.Join(top, group, file))
+			}
 			if group == "/" {
 				break
 			}

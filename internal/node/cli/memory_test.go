@@ -42,6 +42,10 @@ func TestMachineMemory(t *testing.T) {
 		"version 2, inside a container": {map[string]string{
 			meminfo: eightGB, groups: "0::/\n", "sys/fs/cgroup/memory.max": "3000\n",
 		}, 3000},
+		"version 2, slowed down below its limit": {map[string]string{
+			meminfo: eightGB, groups: "0::/a/b\n",
+			"sys/fs/cgroup/a/b/memory.max": "3000\n", "sys/fs/cgroup/a/b/memory.high": "max\n", "sys/fs/cgroup/a/memory.high": "2500\n",
+		}, 2500},
 		"version 1": {map[string]string{
 			meminfo: eightGB, groups: "12:cpu,cpuacct:/x\n4:memory:/y\n",
 			"sys/fs/cgroup/memory/y/memory.limit_in_bytes": "4000\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
