@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"sync"
 
+	"ottla/internal/dial"
 	"ottla/internal/interbroker"
 	"ottla/internal/metadata"
-	"ottla/internal/security"
 	"ottla/internal/storage/logfile"
 )
 
@@ -69,7 +69,7 @@ func (n *Node) greetAll(ctx context.Context, listener string, addrs []string) er
 func (n *Node) greet(ctx context.Context, listener, addr string) (reached bool, err error) {
 	socket, err := n.security.Dial(ctx, listener, addr)
 	if err != nil {
-		return errors.Is(err, security.ErrAuthentication), err
+		return dial.StepOf(err) == dial.TLS || dial.StepOf(err) == dial.Login, err
 	}
 	conn := interbroker.New(socket, "ottla")
 	defer conn.Close()

@@ -11,6 +11,7 @@ import (
 	"os"
 	"time"
 
+	"ottla/internal/dial"
 	"ottla/internal/kerberos"
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
@@ -44,7 +45,7 @@ type Env struct {
 	Bucket objstore.Store
 	// Listen opens the listeners of the node.
 	Listen func(network, addr string) (net.Listener, error)
-	// Dial connects to other nodes.
+	// Dial opens all outgoing connections. It gets the names of hosts, and looks them up itself.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Resolve finds the addresses of a host.
 	Resolve func(host string) ([]netip.Addr, error)
@@ -75,7 +76,6 @@ func OS(log *slog.Logger) Env {
 	var seed [8]byte
 	// crypto/rand.Read never fails: it ends the process instead.
 	_, _ = crand.Read(seed[:])
-	var dialer net.Dialer
 	start := time.Now()
 	workDir, _ := os.Getwd() // without it relative paths are shown as they are
 	return Env{
@@ -85,7 +85,7 @@ func OS(log *slog.Logger) Env {
 		Access:  access,
 		WorkDir: workDir,
 		Listen:  net.Listen,
-		Dial:    dialer.DialContext,
+		Dial:    dial.System,
 		Resolve: func(host string) ([]netip.Addr, error) {
 			return net.DefaultResolver.LookupNetIP(context.Background(), "ip", host)
 		},

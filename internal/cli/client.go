@@ -21,6 +21,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/config"
+	"ottla/internal/dial"
 	"ottla/internal/security"
 )
 
@@ -204,16 +205,13 @@ func (l *link) newClient(more ...kgo.Opt) (*kgo.Client, []string, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	opts = append(opts, securityOptions(secure)...)
 	base := []kgo.Opt{
 		kgo.SeedBrokers(servers...),
 		kgo.ClientID("ottla"),
 		kgo.SoftwareNameAndVersion("ottla", Version()),
 		kgo.DisableClientMetrics(),
 	}
-	if l.app.Dial != nil && secure.TLS == nil {
-		base = append(base, kgo.Dialer(l.app.Dial))
-	}
+	base = append(base, l.app.connectOptions(secure, more)...)
 	if l.verbose {
 		base = append(base, kgo.WithLogger(kgo.BasicLogger(l.app.Err, kgo.LogLevelInfo, nil)))
 	}
@@ -239,8 +237,10 @@ func (l *link) ping(ctx context.Context, cl *kgo.Client, servers []string) error
 	case errors.As(err, new(*kerr.Error)), errors.As(err, new(*tls.CertificateVerificationError)), isAlert(err), errors.As(err, new(security.TicketError)):
 		return fmt.Errorf("no login at %s: %w (ottla doctor says what to change)", strings.Join(servers, ","), security.Explain(err))
 	case errors.As(err, new(*kgo.ErrFirstReadEOF)):
-	case cl.OptValue(kgo.DialTLS) == true && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
+	case tlsOf(cl) != nil && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
 		reason = client.NoTLS
+	case dial.StepOf(err) != "" && errors.Is(err, context.DeadlineExceeded): // it names the step and the silent addresses
+		reason = strings.TrimPrefix(err.Error(), "unable to dial: ")
 	case errors.As(err, &op):
 		reason = op.Err.Error()
 	case errors.Is(err, context.DeadlineExceeded):

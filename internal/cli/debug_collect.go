@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -23,6 +22,7 @@ import (
 	"ottla/internal/client"
 	"ottla/internal/client/sites"
 	"ottla/internal/config"
+	"ottla/internal/dial"
 	"ottla/internal/health"
 )
 
@@ -44,12 +44,12 @@ func (b *bundle) collect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	brokerTLS, _ := cl.OptValue(kgo.DialTLSConfig).(*tls.Config)
+	brokerTLS := tlsOf(cl)
 	brokers := b.collectCluster(ctx, cl)
 	if len(b.urls) == 0 {
 		b.urls = append(b.findListeners(ctx, cl, brokers, brokerTLS != nil), local)
 	}
-	transport := &http.Transport{TLSClientConfig: brokerTLS.Clone()}
+	transport := &http.Transport{DialContext: dial.System, TLSClientConfig: brokerTLS.Clone()}
 	defer transport.CloseIdleConnections()
 	for _, text := range slices.Compact(slices.Sorted(slices.Values(b.urls))) {
 		if u := parseListenerURL(text); u != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client"
+	"ottla/internal/dial"
 	"ottla/internal/security"
 )
 
@@ -127,14 +128,16 @@ func (d *examination) address(parent context.Context, subject, address, whose st
 	}
 	ctx, cancel := context.WithTimeout(parent, d.timeout)
 	defer cancel()
-	if net.ParseIP(host) == nil {
-		if _, err := net.DefaultResolver.LookupHost(ctx, host); err != nil {
-			d.bad(subject, "make "+host+" known to this machine (DNS, or its hosts file), or "+whose, "the name %s has no address here", host)
-			return false
-		}
-	}
 	began := time.Now()
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	conn, err := dial.System(ctx, "tcp", address)
+	if errors.Is(err, dial.ErrNoAnswerYet) {
+		d.bad(subject, "check the name servers of this machine, or raise --timeout", "the look-up of %s gets no answer in time", host)
+		return false
+	}
+	if dial.StepOf(err) == dial.LookUp {
+		d.bad(subject, "make "+host+" known to this machine (DNS, or its hosts file), or "+whose, "the name %s has no address here", host)
+		return false
+	}
 	if err != nil {
 		d.bad(subject, "check that the node runs, that it listens there, and that no firewall blocks it. Otherwise, "+whose, "%s", dialReason(err))
 		return false
@@ -233,8 +236,7 @@ func (d *examination) protocol(ctx context.Context, subject, address string, err
 		d.bad(subject, advice, "%s", other)
 		return
 	}
-	dialer := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // only probes for TLS
-	if conn, err := dialer.DialContext(ctx, "tcp", address); err == nil {
+	if conn, err := connectTLS(ctx, address, &tls.Config{InsecureSkipVerify: true}); err == nil { //nolint:gosec // only probes for TLS
 		_ = conn.Close() // only a probe
 		d.bad(subject, "set security.protocol to SSL or SASL_SSL", "the port speaks TLS")
 		return
@@ -248,7 +250,7 @@ func (d *examination) protocol(ctx context.Context, subject, address string, err
 
 // speaksHTTP reports whether an HTTP server listens at an address.
 func (d *examination) speaksHTTP(ctx context.Context, address string) bool {
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	conn, err := dial.System(ctx, "tcp", address)
 	if err != nil {
 		return false
 	}

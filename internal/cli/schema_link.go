@@ -14,10 +14,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"ottla/internal/client"
+	"ottla/internal/dial"
+	"ottla/internal/security"
 )
 
 // RegistryEnv is the environment variable that names the schema registry.
@@ -45,7 +46,7 @@ func (l *registryLink) open(ctx context.Context) (*sr.Client, error) {
 		return nil, err
 	}
 	// The client reads the versions of a subject at once. By default it would connect anew for all but two of them.
-	l.transport = &http.Transport{DialContext: l.app.Dial, MaxIdleConnsPerHost: 16}
+	l.transport = &http.Transport{DialContext: l.app.httpDial(), MaxIdleConnsPerHost: 16}
 	if urls := cmp.Or(l.urls, p[client.RegistryURL], l.app.Getenv(RegistryEnv)); urls != "" {
 		l.transport.DialTLSContext = l.dialTLS
 		return l.client(p, strings.Split(urls, ",")...)
@@ -55,8 +56,8 @@ func (l *registryLink) open(ctx context.Context) (*sr.Client, error) {
 
 // dialTLS trusts the system's authorities, and then those of the brokers. Only a server
 // of the latter gets the client's certificate.
-func (l *registryLink) dialTLS(ctx context.Context, network, addr string) (net.Conn, error) {
-	conn, untrusted := new(tls.Dialer).DialContext(ctx, network, addr)
+func (l *registryLink) dialTLS(ctx context.Context, _, addr string) (net.Conn, error) {
+	conn, untrusted := connectTLS(ctx, addr, &tls.Config{})
 	if !errors.As(untrusted, new(*tls.CertificateVerificationError)) {
 		return conn, untrusted
 	}
@@ -67,7 +68,20 @@ func (l *registryLink) dialTLS(ctx context.Context, network, addr string) (net.C
 	if l.token != nil { // a registry could give everybody the rights of the certificate
 		brokers.TLS.Certificates, brokers.TLS.GetClientCertificate = nil, nil
 	}
-	return (&tls.Dialer{Config: brokers.TLS}).DialContext(ctx, network, addr)
+	return connectTLS(ctx, addr, brokers.TLS)
+}
+
+func connectTLS(ctx context.Context, addr string, settings *tls.Config) (net.Conn, error) {
+	socket, err := dial.System(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := (&security.Client{TLS: settings}).Handshake(ctx, socket, addr)
+	if err != nil {
+		_ = socket.Close() // the first error counts
+		return nil, err
+	}
+	return conn, nil
 }
 
 func (l *registryLink) close() {
@@ -101,7 +115,7 @@ func (l *registryLink) discover(ctx context.Context, p client.Properties) (*sr.C
 		return nil, err
 	}
 	defer cl.Close()
-	brokerTLS, _ := cl.OptValue(kgo.DialTLSConfig).(*tls.Config)
+	brokerTLS := tlsOf(cl)
 	l.transport.TLSClientConfig = brokerTLS.Clone()
 	admin := kadm.NewClient(cl)
 	cluster, err := admin.BrokerMetadata(ctx)

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"maps"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"ottla/internal/client"
+	"ottla/internal/dial"
 	"ottla/internal/security"
 )
 
@@ -30,7 +32,7 @@ func (l *link) security() (*security.Client, error) {
 }
 
 func (a *App) securityEnv(read func(string) ([]byte, error)) security.Env {
-	return security.Env{ReadFile: read, ReadDir: os.ReadDir, Variables: a.Env, Dial: new(net.Dialer).DialContext, DNS: net.DefaultResolver, Now: time.Now}
+	return security.Env{ReadFile: read, ReadDir: os.ReadDir, Variables: a.Env, Dial: dial.System, DNS: net.DefaultResolver, Now: time.Now}
 }
 
 // securityOf puts the PEM files of librdkafka's settings into p. It reads other files by env.
@@ -51,23 +53,64 @@ func (a *App) securityOf(p client.Properties, env security.Env) (*security.Clien
 	return c, usage(err)
 }
 
-func securityOptions(c *security.Client) (opts []kgo.Opt) {
-	if c.TLS != nil {
-		opts = append(opts, kgo.DialTLSConfig(c.TLS))
+// dialOption is a client's dialer, with the TLS that it uses. franz-go does not know that of a dialer that is not its own.
+type dialOption struct {
+	kgo.Opt
+	tls *tls.Config
+}
+
+// dialTimeout is a kgo.DialTimeout that connectOptions can read.
+type dialTimeout struct {
+	kgo.Opt
+	limit time.Duration
+}
+
+// tlsOf returns the TLS settings of a client of newClient, or nil.
+func tlsOf(cl *kgo.Client) *tls.Config {
+	for _, opt := range cl.Opts() {
+		if own, ok := opt.(dialOption); ok {
+			return own.tls
+		}
 	}
+	return nil
+}
+
+// connectOptions returns how a client with the options more connects and logs in.
+func (a *App) connectOptions(c *security.Client, more []kgo.Opt) []kgo.Opt {
+	limit := 10 * time.Second // as franz-go's own dialer
+	for _, opt := range more {
+		if own, ok := opt.(dialTimeout); ok {
+			limit = own.limit
+		}
+	}
+	connect := func(ctx context.Context, _, addr string) (net.Conn, error) {
+		return dial.Within(ctx, limit, func(ctx context.Context) (net.Conn, error) { return c.Connect(ctx, addr) })
+	}
+	if a.Dial != nil && c.TLS == nil {
+		connect = a.Dial
+	}
+	opts := []kgo.Opt{dialOption{kgo.Dialer(connect), c.TLS}}
 	if c.SASL != nil {
 		opts = append(opts, kgo.SASL(c.SASL))
 	}
 	return opts
 }
 
+// httpDial returns the dialer for registries and catalogs.
+func (a *App) httpDial() dial.Func {
+	if a.Dial != nil {
+		return a.Dial
+	}
+	return dial.System
+}
+
 // dialLike returns a dialer of raw connections with the TLS and SASL of a client.
 // They pipeline requests, so they do not renew their sessions.
 func dialLike(cl *kgo.Client) func(context.Context, string) (net.Conn, error) {
-	dial, _ := cl.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
+	connect, _ := cl.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
 	mechanisms, _ := cl.OptValue(kgo.SASL).([]sasl.Mechanism)
 	return func(ctx context.Context, addr string) (net.Conn, error) {
-		conn, err := dial(ctx, "tcp", addr)
+		conn, err := connect(ctx, "tcp", addr)
 		if err != nil || len(mechanisms) == 0 {
 			return conn, err
 		}

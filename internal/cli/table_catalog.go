@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"ottla/internal/config"
+	"ottla/internal/dial"
 	"ottla/internal/export/iceberg"
 	"ottla/internal/objstore"
 	"ottla/internal/vfs"
@@ -80,7 +80,7 @@ func (l *catalogLink) open(ctx context.Context) (*iceberg.Catalog, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport := &http.Transport{DialContext: l.app.Dial, Proxy: http.ProxyFromEnvironment}
+	transport := &http.Transport{DialContext: l.app.httpDial(), Proxy: http.ProxyFromEnvironment}
 	l.closers = append(l.closers, transport.CloseIdleConnections)
 	catalog, err := iceberg.Connect(ctx, login.Client(transport), l.url, l.warehouse)
 	switch {
@@ -118,7 +118,7 @@ func (l *catalogLink) login(bucket config.Bucket) (iceberg.Login, error) {
 }
 
 func bucketOptions() objstore.Options {
-	return objstore.Options{FS: vfs.OS{}, Dial: new(net.Dialer).DialContext, Random: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))}
+	return objstore.Options{FS: vfs.OS{}, Dial: dial.System, Random: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))}
 }
 
 // storage returns the way to the files of a table.

@@ -73,7 +73,7 @@ func (l *link) watchNeeds(ctx context.Context, needs client.Needs) {
 // skipSilentBrokers makes a client try another broker within --timeout.
 func (l *link) skipSilentBrokers() []kgo.Opt {
 	limit := min(max(l.timeout/4, time.Second), time.Minute)
-	return []kgo.Opt{kgo.DialTimeout(limit), kgo.RequestTimeoutOverhead(limit), kgo.RetryTimeout(limit + time.Second)}
+	return []kgo.Opt{dialTimeout{kgo.DialTimeout(limit), limit}, kgo.RequestTimeoutOverhead(limit), kgo.RetryTimeout(limit + time.Second)}
 }
 
 // isDenied reports whether a login or a right is missing.

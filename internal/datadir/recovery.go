@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/controller"
+	"ottla/internal/dial"
 	"ottla/internal/raft"
 	"ottla/internal/record"
 	"ottla/internal/storage"
@@ -134,12 +135,11 @@ func recoveryObstacles(ctx context.Context, cfg *config.Broker, env Env, s *raft
 	}
 	slices.Sort(addrs)
 	for _, addr := range slices.Compact(addrs) {
-		dialing, cancel := context.WithTimeout(ctx, cfg.Metadata.RequestTimeout)
-		if conn, err := env.Dial(dialing, "tcp", addr); err == nil {
+		open := func(ctx context.Context) (net.Conn, error) { return env.Dial(ctx, "tcp", addr) }
+		if conn, err := dial.Within(ctx, cfg.Metadata.RequestTimeout, open); err == nil {
 			_ = conn.Close() // nothing was sent
 			obstacles = append(obstacles, "a controller still listens at "+addr+": stop it, and recover on the node whose metadata is newest")
 		}
-		cancel()
 	}
 	return obstacles
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/dial"
 	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
 	"ottla/internal/security"
@@ -82,21 +83,13 @@ func (s *Service) newSource(l link.Link, stored string) (*source, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the login of the mirror: %w", err)
 	}
-	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+	connect := func(ctx context.Context, _, addr string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
-		socket, err := s.options.Network.Dial(ctx, network, addr)
-		if err != nil || secure.TLS == nil {
-			return socket, err
-		}
-		conn, err := secure.Handshake(ctx, socket, addr)
-		if err != nil {
-			return nil, errors.Join(err, socket.Close())
-		}
-		return conn, nil
+		return secure.Connect(ctx, addr)
 	}
 	opts := []kgo.Opt{
-		kgo.SeedBrokers(l.From...), kgo.Dialer(dial), kgo.ClientID("ottla-mirror"), kgo.DisableClientMetrics(),
+		kgo.SeedBrokers(l.From...), kgo.Dialer(connect), kgo.ClientID("ottla-mirror"), kgo.DisableClientMetrics(),
 		kgo.RequestTimeoutOverhead(fetchTimeout), kgo.BrokerMaxReadBytes(maxResponse), kgo.RequestRetries(3), kgo.MetadataMinAge(100 * time.Millisecond),
 	}
 	if secure.SASL != nil {
@@ -128,6 +121,9 @@ func (s *Service) secure(stored string) (*security.Client, error) {
 // unreachable names the source in an error of a request.
 func (s *source) unreachable(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
+		if dial.StepOf(err) != "" {
+			return fmt.Errorf("the source at %s does not answer: %s", s.from[0], err.Error())
+		}
 		return fmt.Errorf("the source at %s does not answer", s.from[0])
 	}
 	if errors.As(err, new(*kgo.ErrFirstReadEOF)) {

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"ottla/internal/dial"
 	"ottla/internal/interbroker"
 	"ottla/internal/protocol"
 )
@@ -89,31 +90,37 @@ func clientMechanism(key, name string, s Settings, options map[string]string, en
 	return user.AsSha512Mechanism(), nil
 }
 
-// ErrAuthentication is wrapped by Dial if the peer was reached, and its handshake or the login has failed.
-var ErrAuthentication = errors.New("authentication")
-
 // loginTimeout bounds a TLS handshake, and a login.
 const loginTimeout = 30 * time.Second
 
 // Dial connects to host:port and logs in. If the session has a lifetime, the caller
 // must send each request with one Write, after it has read the last response.
 func (c *Client) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	socket, err := c.env.Dial(ctx, "tcp", addr)
+	plain, err := c.Connect(ctx, addr)
 	if err != nil || c.TLS == nil && c.SASL == nil {
-		return socket, err
+		return plain, err
 	}
-	conn := &clientConn{Conn: socket, socket: socket, client: c, addr: addr}
-	if c.TLS != nil {
-		conn.Conn, err = c.Handshake(ctx, socket, addr)
+	conn := &clientConn{Conn: plain, socket: plain, client: c, addr: addr}
+	if secure, ok := plain.(*tls.Conn); ok && c.TLS != nil {
+		conn.socket = secure.NetConn()
 	}
-	if err == nil && c.SASL != nil {
-		err = conn.login(ctx)
-	}
-	if err != nil {
-		_ = socket.Close() // the first error counts
-		return nil, fmt.Errorf("%w with %s: %w", ErrAuthentication, addr, err)
+	if c.SASL != nil {
+		if err := conn.login(ctx); err != nil {
+			_ = conn.Close() // the first error counts
+			return nil, &dial.Error{Step: dial.Login, Addr: addr, Err: err}
+		}
 	}
 	return conn, nil
+}
+
+// Connect is Dial without the login, for a Kafka client that logs in by itself.
+func (c *Client) Connect(ctx context.Context, addr string) (net.Conn, error) {
+	if c.TLS == nil {
+		return dial.Broker(ctx, c.env.Dial, addr, nil)
+	}
+	return dial.Broker(ctx, c.env.Dial, addr, func(ctx context.Context, socket net.Conn) (net.Conn, error) {
+		return c.Handshake(ctx, socket, addr)
+	})
 }
 
 // Handshake starts TLS on a connection to host:port.

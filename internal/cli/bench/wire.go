@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/dial"
 )
 
 // Broker is a broker and the partitions of the topic that it leads.
@@ -37,7 +39,7 @@ func dialWire(ctx context.Context, b Broker) (_ *wire, err error) {
 	if b.Dial != nil {
 		conn, err = b.Dial(ctx, b.Addr)
 	} else {
-		conn, err = new(net.Dialer).DialContext(ctx, "tcp", b.Addr)
+		conn, err = dial.System(ctx, "tcp", b.Addr)
 	}
 	if err != nil {
 		return nil, err

@@ -13,12 +13,14 @@ import (
 	"syscall"
 	"time"
 
+	"ottla/internal/dial"
 	"ottla/internal/xsync"
 )
 
 // prober, as the kubelet's probes, sends nothing secret and verifies no certificate.
 func prober() *http.Client {
-	return &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+	transport := &http.Transport{DialContext: dial.System, DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	return &http.Client{Timeout: 10 * time.Second, Transport: transport}
 }
 
 // AwaitStop returns when the node with the HTTP listener at url may stop, or with the

@@ -71,9 +71,10 @@ var banned = map[string]map[string]string{
 	"net": {
 		"Dial": "Env.Dial", "DialTimeout": "Env.Dial", "Listen": "Env.Listen", "ListenTCP": "Env.Listen", "DialTCP": "Env.Dial",
 	},
-	"math/rand":    {"*": "a source derived from Env.Seed"},
-	"math/rand/v2": {"*": "a source derived from Env.Seed"},
-	"crypto/rand":  {"*": "a source derived from Env.Seed, or Env's own"},
+	"ottla/internal/dial": {"System": "Env.Dial"},
+	"math/rand":           {"*": "a source derived from Env.Seed"},
+	"math/rand/v2":        {"*": "a source derived from Env.Seed"},
+	"crypto/rand":         {"*": "a source derived from Env.Seed, or Env's own"},
 }
 
 // allowed lists exceptions: names that a package may use from a banned package.
@@ -94,7 +95,8 @@ var atTheEdge = []string{
 }
 
 // edgeFiles are single files of other packages with the same exception.
-var edgeFiles = []string{"internal/broker/env.go", "internal/security/random.go", "internal/sso/login.go", "internal/sso/command_login.go", "internal/node/container/user_linux.go"}
+var edgeFiles = []string{"internal/broker/env.go", "internal/security/random.go", "internal/sso/login.go", "internal/sso/command_login.go", "internal/node/container/user_linux.go",
+	"internal/node/container/stop.go"}
 
 // outside forbids opening files, sockets and random sources, and reading the
 // wall clock, in the packages of a node.
