@@ -127,6 +127,7 @@ type Handler struct {
 	Now func() time.Time
 
 	largeEnvelope xsync.Mutex
+	refusedTopics refusedTopics
 
 	produces, fetches sync.Pool // of *produceCall and *fetchCall
 }

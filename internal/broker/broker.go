@@ -24,6 +24,7 @@ import (
 	"ottla/internal/budgets"
 	"ottla/internal/config"
 	"ottla/internal/delay"
+	"ottla/internal/dial"
 	"ottla/internal/group"
 	"ottla/internal/httpserver"
 	"ottla/internal/interbroker"
@@ -80,6 +81,7 @@ type Node struct {
 	quotas           *quota.Manager
 	producerIDs      *producerIDs
 	guard
+	peers   dial.Peers  // the failures of dialPeer
 	handler api.Handler // filled by handler.go
 	schemas schemas
 	metrics metrics.Metrics

@@ -69,14 +69,14 @@ func (n *Node) awaitOtherLeader(ctx context.Context, clusterID string) error {
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		n.env.Log.Error("the metadata of this node is damaged, and the other voters have no leader", "damage", n.metadataDamage.Load(), "remedy", damagedMetadataRemedy)
+		n.env.Log.Error("the metadata of this node is damaged, and the other voters have no leader", "damage", n.metadataDamage.Load(), "remedy", n.unlessBlocked(damagedMetadataRemedy))
 	}
 }
 
 // metadataInDoubt returns why the start waits in replaceDamagedMetadata, or nil.
 func (n *Node) metadataInDoubt() error {
 	if damage := n.metadataDamage.Load(); damage != nil {
-		return datadir.Problem{Err: fmt.Errorf("%w; the node waits until the other voters have a leader", damage), Remedy: damagedMetadataRemedy}
+		return datadir.Problem{Err: fmt.Errorf("%w; the node waits until the other voters have a leader", damage), Remedy: n.unlessBlocked(damagedMetadataRemedy)}
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/dial"
 	"ottla/internal/health"
 	"ottla/internal/raft"
 	"ottla/internal/xsync"
@@ -55,7 +56,11 @@ func (n *Node) awaitEmptyPeers(ctx context.Context) error {
 		}
 		if now := n.env.Elapsed(); now-reported >= foundingReport {
 			reported = now
-			n.env.Log.Warn("the only voter has no metadata, and creates a new cluster only when all nodes in "+config.BootstrapPeers+" are empty", "reason", err, "remedy", foundingRemedy)
+			remedy := foundingRemedy
+			if dial.Blocked(err) {
+				remedy = raft.NetworkHint
+			}
+			n.env.Log.Warn("the only voter has no metadata, and creates a new cluster only when all nodes in "+config.BootstrapPeers+" are empty", "reason", err, "remedy", remedy)
 		}
 		if !xsync.Sleep(ctx, foundingPause) {
 			return fmt.Errorf("waiting for %s: %w", config.BootstrapPeers, errors.Join(context.Cause(ctx), err))

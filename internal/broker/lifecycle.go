@@ -49,7 +49,7 @@ func (n *Node) reportWaiting(what string) {
 	case len(full) > 0:
 		n.env.Log.Warn("waiting to "+what+", and a disk is full", "dirs", full, "controller", leader, "remedy", n.fullRemedy(full))
 	case leader < 0:
-		n.env.Log.Warn("waiting for an active controller: a majority of the voters must run", "voters", n.voterIDs(), "controllers", n.static.Controllers, "remedy", raft.RecoveryHint)
+		n.env.Log.Warn("waiting for an active controller: a majority of the voters must run", "voters", n.voterIDs(), "controllers", n.static.Controllers, "remedy", n.unlessBlocked(raft.RecoveryHint))
 	default:
 		n.env.Log.Info("waiting to "+what, "controller", leader)
 	}

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -11,19 +12,56 @@ import (
 	"ottla/internal/acl"
 	"ottla/internal/backup"
 	"ottla/internal/controller"
+	"ottla/internal/dial"
+	"ottla/internal/health"
 	"ottla/internal/interbroker"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/service"
 )
 
 // dialBroker opens a connection to the inter-broker listener of another broker.
 func (n *Node) dialBroker(ctx context.Context, addr string) (net.Conn, error) {
-	return n.security.Dial(ctx, n.static.InterBrokerListener, addr)
+	return n.dialPeer(ctx, n.static.InterBrokerListener, addr)
 }
 
 // dialController opens a connection to the controller listener of another node.
 func (n *Node) dialController(ctx context.Context, addr string) (net.Conn, error) {
-	return n.security.Dial(ctx, n.static.Security.Controller.Name, addr)
+	return n.dialPeer(ctx, n.static.Security.Controller.Name, addr)
+}
+
+func (n *Node) dialPeer(ctx context.Context, listener, addr string) (net.Conn, error) {
+	return n.peers.Dial(addr, func() (net.Conn, error) { return n.security.Dial(ctx, listener, addr) })
+}
+
+// peerWarnings leaves out the refusals of stopped nodes, which have other findings.
+func (n *Node) peerWarnings(img *metadata.Image) (warnings []health.Finding) {
+	for _, failure := range n.peers.Failures(true) {
+		report := dial.Blocked(failure)
+		for b := range img.Brokers() {
+			addr, _ := n.brokerAddr(b.ID)
+			report = report || !b.Fenced && addr == failure.Addr
+		}
+		if report {
+			warnings = append(warnings, health.Finding{
+				Code: health.PeerUnreachable, Node: new(n.static.NodeID), Detail: failure.Err.Error(), Remedy: failure.Remedy(),
+				Message: fmt.Sprintf("node %d cannot reach %s, because the %s fails", n.static.NodeID, failure.Addr, failure.Step),
+			})
+		}
+	}
+	return warnings
+}
+
+// unlessBlocked replaces a remedy that speaks of a recovery of the quorum while the way to a node is
+// blocked. The voters may be well behind it, and a recovery would split the cluster.
+func (n *Node) unlessBlocked(remedy string) string {
+	for _, failure := range n.peers.Failures(false) {
+		// Voters with damaged metadata do not answer each other.
+		if dial.Blocked(failure) && (n.metadataDamage.Load() == nil || !errors.Is(failure, dial.ErrSilent)) {
+			return fmt.Sprintf("the %s for %s fails: %s", failure.Step, failure.Addr, failure.Remedy())
+		}
+	}
+	return remedy
 }
 
 // brokerAddr returns the host:port of a registered broker's inter-broker listener.

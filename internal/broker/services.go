@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,6 +17,7 @@ import (
 	"ottla/internal/share"
 	"ottla/internal/tier"
 	"ottla/internal/txn"
+	"ottla/internal/xsync"
 )
 
 // services is the list of services. They are opened and get the metadata in this order, and are
@@ -70,6 +72,13 @@ func (n *Node) createInternalTopic(ctx context.Context, name string) {
 	case <-n.current:
 		n.handler.CreateInternalTopic(ctx, name)
 	case <-ctx.Done():
+	}
+}
+
+// retryInternalTopics runs until ctx ends.
+func (n *Node) retryInternalTopics(ctx context.Context) {
+	for n.static.BrokerRole && xsync.Sleep(ctx, 10*time.Second) {
+		n.handler.RetryInternalTopics(ctx)
 	}
 }
 

@@ -81,6 +81,7 @@ func newNode(cfg *config.Broker, env Env) *Node {
 	n.backupPeers, n.servicePeers = n.newBrokerPool(backup.PackTimeout), n.newBrokerPool(cfg.Network.RequestTimeout)
 	n.clock = newClock(env.Elapsed, env.Log)
 	n.clock.start()
+	n.peers.Elapsed, n.peers.Log = env.Elapsed, env.Log
 	n.wall = wallclock.New(wallclock.Options{Now: env.Now, Elapsed: env.Elapsed, Suspended: env.Suspended, MaxSkew: cfg.Ottla.ClockSkewMax})
 	n.stop, n.stopHeartbeats = func() {}, func() {}
 	n.budgets = budgets.NewMonitor(cfg.NodeID, cfg.Ottla.MemoryMax, env.Elapsed)
@@ -141,6 +142,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	n.background.Go(func() { n.stayRegistered(running) })
 	n.background.Go(func() { n.settleRetention(running) })
 	n.background.Go(func() { n.reportPauses(running) })
+	n.background.Go(func() { n.retryInternalTopics(running) })
 	return n, nil
 }
 

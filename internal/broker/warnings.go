@@ -53,6 +53,7 @@ func (n *Node) findings() []health.Finding {
 		n.slowDiskWarnings(),
 		n.staleWarnings(),
 		n.sessionWarnings(),
+		n.peerWarnings(img),
 		n.clockWarnings(),
 		n.storage.Warnings(id, n.static.LogDirs),
 		n.repairs.Warnings(id),
@@ -68,6 +69,7 @@ func (n *Node) findings() []health.Finding {
 	)
 	if n.static.BrokerRole {
 		all = slices.Concat(all, cfg.TopicFindings(storedTopicConfigs(img)), n.disputeWarnings(img, cfg), controller.RuleWarnings(img, cfg), n.rightsWarnings(img))
+		all = append(all, n.handler.InternalTopicFindings()...)
 	}
 	if n.replication != nil {
 		all = append(all, n.replication.Warnings()...)

@@ -116,7 +116,8 @@ func TestHealthAndWaitsWithABrokerDown(t *testing.T) {
 	o.await("cluster elect --unclean", "No partition")
 
 	cluster.Restart(3)
-	o.want("cluster health --wait-timeout 1m", "is healthy.* exit 0")
+	o.want("cluster health --node 1 --wait-timeout 1m", "exit 0")
+	o.await("cluster health", `not healthy.* cannot create the internal topic __consumer_offsets.* \[internal_topic_refused\].* exit 1`)
 	o.await("cluster elect -t pair --execute", "exit 0")
 	o.await("cluster elect", "No partition")
 }

@@ -109,7 +109,8 @@ type TopicShape struct {
 	Partitions        int32
 	ReplicationFactor int16
 	SegmentBytes      int32
-	MinInsyncReplicas int32 // 0: not set by the broker; the topic config applies
+	SegmentKey        string // the key of SegmentBytes
+	MinInsyncReplicas int32  // 0: not set by the broker; the topic config applies
 	// FactorKey is the key of ReplicationFactor. FactorSet and MinISRSet tell whether
 	// the values are configured, and not defaults.
 	FactorKey            string

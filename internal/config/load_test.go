@@ -33,9 +33,9 @@ func TestWithoutAnything(t *testing.T) {
 		"settings":     {len(b.Settings()), 0},
 		"unused":       {len(b.Unused()), 0},
 		"topics":       {b.Topics, TopicDefaults{Partitions: 1, ReplicationFactor: 1, AutoCreate: true, DeleteEnable: true}},
-		"offsets":      {b.Offsets, TopicShape{Partitions: 50, ReplicationFactor: 1, SegmentBytes: 104857600, FactorKey: "offsets.topic.replication.factor"}},
-		"txn":          {b.Txn, TopicShape{Partitions: 50, ReplicationFactor: 1, SegmentBytes: 104857600, FactorKey: "transaction.state.log.replication.factor", MinInsyncReplicas: 1}},
-		"share":        {b.Share, TopicShape{Partitions: 50, ReplicationFactor: 1, SegmentBytes: 104857600, FactorKey: "share.coordinator.state.topic.replication.factor", MinInsyncReplicas: 1}},
+		"offsets":      {b.Offsets, TopicShape{Partitions: 50, ReplicationFactor: 1, SegmentBytes: 104857600, SegmentKey: "offsets.topic.segment.bytes", FactorKey: "offsets.topic.replication.factor"}},
+		"txn":          {b.Txn, TopicShape{Partitions: 50, ReplicationFactor: 1, SegmentBytes: 104857600, SegmentKey: "transaction.state.log.segment.bytes", FactorKey: "transaction.state.log.replication.factor", MinInsyncReplicas: 1}},
+		"share":        {b.Share, TopicShape{Partitions: 50, ReplicationFactor: 1, SegmentBytes: 104857600, SegmentKey: "share.coordinator.state.topic.segment.bytes", FactorKey: "share.coordinator.state.topic.replication.factor", MinInsyncReplicas: 1}},
 		"own":          {b.Ottla, Own{ClockSkewMax: time.Minute, Demotion: true, ScrubInterval: 7 * 24 * time.Hour, JournalBytes: 32 << 20, JournalGrows: true, WriteBuffer: 128 << 20, BufferIsShare: true, DelayMemory: 64 << 20, DiskReserve: 16 << 20, HTTPHosts: []string{}, HTTPServices: []string{"console", "registry"}, ConsoleMasked: []string{}, MetricsPartitionsMax: 10000}},
 		"network": {b.Network, Network{
 			RequestMaxBytes: 104857600, QueuedMaxRequestBytes: -1, QueuedMaxRequests: 500, SendBufferBytes: 102400,

@@ -143,6 +143,7 @@ func (v *values) topicShape(prefix, minISR string) TopicShape {
 		Partitions:        v.int32(prefix + "num.partitions"),
 		ReplicationFactor: v.int16(prefix + "replication.factor"),
 		SegmentBytes:      v.int32(prefix + "segment.bytes"),
+		SegmentKey:        prefix + "segment.bytes",
 		FactorKey:         prefix + "replication.factor",
 	}
 	t.FactorSet, t.MinISRSet = v.isSet(t.FactorKey), v.isSet(minISR)

@@ -138,6 +138,9 @@ var (
 	ControllerUnreachable = Define(OfNode, "controller_unreachable",
 		"The broker cannot reach the active controller. It may have missed a change of retention, so it lets nothing expire.",
 		"Start a majority of the controllers, or restore the connection to them.")
+	PeerUnreachable = Define(OfNode, "peer_unreachable",
+		"The node has failed to reach another node for ten seconds. The finding names the address and the step that fails: the look-up of the name, the connection, the TLS handshake or the login.",
+		"Follow the message. See [names and addresses](cluster.md#names-and-addresses).")
 	PauseFillsDisk = Define(OfNode, "pause_fills_disk",
 		"The node has [paused the deletion](retention.md) of old records, and the disk is more than 80 % full.",
 		"End the pause that the finding names, or enlarge the disk.")
@@ -171,6 +174,9 @@ var (
 	TopicConfigMissing = Define(OfNode, "topic_config_missing",
 		"An internal topic lacks a config, so its retention pauses.",
 		"Set the config with `ottla topic config`.")
+	InternalTopicRefused = Define(OfNode, "internal_topic_refused",
+		"A broker cannot create an internal topic, such as `__consumer_offsets`, so the groups, transactions or queues that need it fail.",
+		"Remove the cause that the message names, such as a size of segments below 1 MiB or a replication factor above the number of brokers.")
 	TopicRuleBroken = Define(OfNode, "topic_rule_broken",
 		"The roles and policies of a topic do not go together, or a delay topic does not fit its target.",
 		"Follow the message. [Roles of topics](topic-roles.md) lists the rules.")

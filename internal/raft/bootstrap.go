@@ -121,6 +121,9 @@ func (t *Transport) reportFounding(founding bool) {
 const ListenerHint = "a single node opens no controller port by default. To let others join, " +
 	"restart it with --set listeners=PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093 instead of --listen"
 
+// NetworkHint is the remedy for nodes that do not answer, for messages.
+const NetworkHint = "start the other nodes, and check their names and the network to them"
+
 func (t *Transport) logWaiting(empty bool, missing error) {
 	if errors.Is(missing, errNoClusterID) { // no reason to give up: a Kafka that is starting says the same
 		t.o.Log.Warn("this broker cannot join yet", "reason", errNoClusterID)
@@ -138,8 +141,11 @@ func (t *Transport) logWaiting(empty bool, missing error) {
 		t.o.Log.Info("waiting for the controllers: the first start of a cluster needs all of them", attrs...)
 		return
 	}
-	t.o.Log.Warn("this node has partitions but no metadata log, and waits for a controller that has one", "missing", missing,
-		"remedy", "if only a broker still has it, run 'ottla quorum recover' there")
+	remedy := "if only a broker still has it, run 'ottla quorum recover' there"
+	if missing != nil { // a controller that has not answered may have the log
+		remedy = NetworkHint
+	}
+	t.o.Log.Warn("this node has partitions but no metadata log, and waits for a controller that has one", "missing", missing, "remedy", remedy)
 }
 
 // Listed tells whether the configured controllers include this node. For
