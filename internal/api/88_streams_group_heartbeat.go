@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/group"
 	"ottla/internal/group/streams"
@@ -60,6 +61,10 @@ const topicsNamed = 3
 // partitionsAtOnce keeps the records of one creation within a batch of the controller.
 const partitionsAtOnce = 5000
 
+// configsWithRights need more rights than Create on the topic, which only CreateTopics checks: they give
+// access to other topics.
+var configsWithRights = []string{config.RestoreFrom, config.DelayTarget, config.RunAs}
+
 // createStreamsTopics creates internal topics with the client's rights. It returns
 // what failed, as an addition to the status.
 func (h *Handler) createStreamsTopics(ctx context.Context, r *Request, topics []kmsg.TopicInfo) string {
@@ -74,6 +79,9 @@ func (h *Handler) createStreamsTopics(ctx context.Context, r *Request, topics []
 		}
 		create := kmsg.CreateTopicsRequestTopic{Topic: t.Topic, NumPartitions: t.NumPartitions, ReplicationFactor: cmp.Or(t.ReplicationFactor, -1)}
 		for _, c := range t.Configs {
+			if slices.Contains(configsWithRights, c.Key) {
+				return fmt.Sprintf("; Creation failed: %s (A topology cannot set %s. Create the topic first.).", t.Topic, c.Key)
+			}
 			create.Configs = append(create.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: c.Key, Value: &c.Value})
 		}
 		req.Topics = append(req.Topics, create)
