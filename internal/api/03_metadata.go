@@ -57,7 +57,7 @@ func (h *Handler) metadata(ctx context.Context, r *Request, req *kmsg.MetadataRe
 		create := (req.AllowAutoTopicCreation || r.Header.Version < 4) && h.Config().Topics.AutoCreate
 		denied = h.deniedTopics(r, req, create)
 		if create {
-			h.autoCreate(ctx, r, req.Topics)
+			view.refused = h.autoCreate(ctx, r, req.Topics)
 			view.img = h.Controller.Image()
 		}
 		resp.Topics = view.topics(req.Topics, r.Header.Version)
@@ -173,7 +173,9 @@ func failMetadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse, err er
 // autoCreate creates missing requested topics with the broker's defaults. After a
 // failure the response reports an unknown topic or an invalid name. Clients
 // cannot auto-create internal topics.
-func (h *Handler) autoCreate(ctx context.Context, r *Request, topics []kmsg.MetadataRequestTopic) {
+//
+// It returns the topics that have a policy and were refused. Those get POLICY_VIOLATION, because waiting would not help.
+func (h *Handler) autoCreate(ctx context.Context, r *Request, topics []kmsg.MetadataRequestTopic) (refused map[string]bool) {
 	img := h.Controller.Image()
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Version = 7
@@ -194,16 +196,21 @@ func (h *Handler) autoCreate(ctx context.Context, r *Request, topics []kmsg.Meta
 		create.Topics = append(create.Topics, topic)
 	}
 	if len(create.Topics) == 0 {
-		return
+		return nil
 	}
 	created := h.CreateTopicsFor(ctx, r.caller(), create)
 	h.recordCreated(r, facts.TopicAutoCreated, created)
+	refused = map[string]bool{}
 	for _, t := range created.Topics {
-		if protocol.Code(t.ErrorCode) == protocol.PolicyViolation { // the response has no field for the reason
-			h.Log.Warn("a topic is not created automatically", "topic", t.Topic, "reason", deref(t.ErrorMessage))
-			return
+		if protocol.Code(t.ErrorCode) != protocol.PolicyViolation {
+			continue
 		}
+		if len(refused) == 0 { // the response has no field for the reason
+			h.Log.Warn("a topic is not created automatically", "topic", t.Topic, "reason", deref(t.ErrorMessage))
+		}
+		refused[t.Topic] = controller.Policies(img).KeyFor(t.Topic) != ""
 	}
+	return refused
 }
 
 // clusterView is the cluster as a client of one listener sees it.
@@ -211,6 +218,8 @@ type clusterView struct {
 	img      *metadata.Image
 	listener string
 	meter    *meter.Meter
+	// refused has the topics that a policy keeps from being created.
+	refused map[string]bool
 }
 
 // charge charges the meter for a response topic before it is built.
@@ -293,6 +302,8 @@ func (v clusterView) topics(asked []kmsg.MetadataRequestTopic, version int16) []
 			found = append(found, v.topic(topic, version))
 		case byID:
 			unknown = append(unknown, newMetadataTopic(nil, t.TopicID, protocol.UnknownTopicID))
+		case v.refused[*t.Topic]:
+			missing = append(missing, newMetadataTopic(t.Topic, t.TopicID, protocol.PolicyViolation))
 		default:
 			missing = append(missing, newMetadataTopic(t.Topic, t.TopicID, missingTopic(*t.Topic)))
 		}

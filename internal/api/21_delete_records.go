@@ -8,9 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/activity"
+	"ottla/internal/controller"
 	"ottla/internal/facts"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
+	"ottla/internal/topicrule"
 	"ottla/internal/xsync"
 )
 
@@ -56,6 +58,9 @@ type deletion struct {
 func (h *Handler) deleteBelow(r *Request, topic string, id int32, offset int64) (d deletion, err error) {
 	if isInternalTopic(topic) && h.Controller.Image().TopicByName(topic) != nil {
 		return d, protocol.InvalidTopicException
+	}
+	if err := controller.CheckUnprotected(h.Controller.Image(), topic, topicrule.NotTrimmed); err != nil {
+		return d, err
 	}
 	if d.partition, err = h.Replicas.Partition(topic, id); err != nil {
 		return d, err

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,7 +20,7 @@ import (
 
 // describeConfigs answers DescribeConfigs, versions 1–4, for topics, brokers (by id,
 // or the empty name for cluster-wide defaults), broker loggers, client metrics
-// subscriptions and groups. Sensitive values are null. Synonyms and documentation are
+// subscriptions, groups and topic policies. Sensitive values are null. Synonyms and documentation are
 // included on request.
 //
 // DescribeConfigs on the topic, the group, or the cluster.
@@ -128,6 +129,8 @@ func (h *Handler) configEntries(reqMeter *meter.Meter, r *kmsg.DescribeConfigsRe
 			return nil, protocol.Errorf(protocol.InvalidRequest, "Client metrics subscription name must not be empty")
 		}
 		return clientMetricsEntries(img.Configs(kind, name)), nil
+	case metadata.ResourceTopicPolicies:
+		return policyEntries(img.Configs(kind, name)), nil
 	case metadata.ResourceGroup:
 		if name == "" {
 			return nil, protocol.Errorf(protocol.InvalidRequest, "Group name must not be empty")
@@ -232,6 +235,13 @@ func clientMetricsEntries(values map[string]string) []config.Entry {
 			e.Synonyms = []config.EntrySynonym{{Name: key.Name, Value: &value, Source: e.Source}}
 		}
 		entries = append(entries, e)
+	}
+	return entries
+}
+
+func policyEntries(policies map[string]string) (entries []config.Entry) {
+	for _, key := range slices.Sorted(maps.Keys(policies)) {
+		entries = append(entries, config.Entry{Name: key, Value: new(policies[key]), Type: config.String, Source: config.SourceDynamicDefaultBroker})
 	}
 	return entries
 }

@@ -73,6 +73,10 @@ func eachConfigResource(op acl.Operation) check {
 				return g.require(op, acl.Topic, name)
 			case metadata.ResourceGroup:
 				return g.require(op, acl.Group, name)
+			case metadata.ResourceTopicPolicies:
+				if op == acl.AlterConfigs { // a policy limits users, as an ACL does
+					return g.require(acl.Alter, acl.Cluster, acl.ClusterName)
+				}
 			}
 			return g.require(op, acl.Cluster, acl.ClusterName)
 		})

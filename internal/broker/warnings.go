@@ -63,6 +63,7 @@ func (n *Node) findings() []health.Finding {
 		n.budgets.Findings(),
 		controller.MemoryWarnings(id, img.NumPartitions(), img.ReplicasOn(id).All, n.static.Ottla.MemoryMax),
 		controller.ShareOrderWarnings(img, id),
+		n.controller.PolicyWarnings(),
 		cfg.Findings(),
 		n.reported.all(),
 		backup.RestoreWarnings(img, n.static, cfg),

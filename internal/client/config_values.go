@@ -106,20 +106,5 @@ func CountOf[N int | int16 | int32 | int64](n N, word string) string {
 	return fmt.Sprint(n, " ", word)
 }
 
-// DeletesRecords reports whether a topic may lose records that it would have kept, if a
-// config changes from one value to another. The values are as the cluster takes them.
-func DeletesRecords(name, from, to string) bool {
-	if slices.Contains(config.Deleting, name) {
-		return config.KeepsMore(name, from, to)
-	}
-	switch name {
-	case config.RemoteEnable, config.RetentionPaused:
-		return IsTrue(from) && !IsTrue(to)
-	case "unclean.leader.election.enable":
-		return !IsTrue(from) && IsTrue(to)
-	}
-	return false
-}
-
 // IsTrue reads the value of a boolean config.
 func IsTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(value), "true") }

@@ -57,7 +57,7 @@ type affectedTopic struct {
 // tighten notes what a replica deletes after a change and not before. It reports whether there is any.
 func (t *affectedTopic) tighten(before, after cleanup) (tighter bool) {
 	lowers := func(name string) bool {
-		return before[name] != after[name] && DeletesRecords(name, before[name], after[name])
+		return before[name] != after[name] && config.DeletesRecords(name, before[name], after[name])
 	}
 	begins := !before.has("delete") || lowers(config.RetentionPaused)
 	for name, lowest := range map[string]*int64{retentionMs: &t.maxAge, retentionBytes: &t.maxBytes} {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/topicrule"
 )
 
 // CreatedTopic is the result of creating one topic.
@@ -139,8 +142,9 @@ func DeleteTopics(ctx context.Context, cl *kgo.Client, names []string, dryRun bo
 		if err != nil {
 			return nil, err
 		}
+		protected := Protections(ctx, cl, topics.Names(), topicrule.NotDeleted)
 		for _, t := range topics {
-			errs[t.Topic] = NewProblem(t.Err, "")
+			errs[t.Topic] = cmp.Or(NewProblem(t.Err, ""), protected[t.Topic])
 		}
 		return errs, nil
 	}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/timetext"
+	"ottla/internal/topicrule"
 )
 
 // TrimmedPartition is the result of trimming one partition.
@@ -36,7 +38,7 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, names []string, only []int32,
 	if err != nil {
 		return nil, err
 	}
-	plan := []TrimmedPartition{}
+	plan, protected := []TrimmedPartition{}, Protections(ctx, cl, topics.Names(), topicrule.NotTrimmed)
 	for p, b := range all {
 		if len(only) > 0 && !slices.Contains(only, p.Number) {
 			continue
@@ -46,7 +48,7 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, names []string, only []int32,
 				before.N, p.Topic, p.Number)}
 		}
 		from, _ := what.resolve(*b)
-		plan = append(plan, TrimmedPartition{Topic: p.Topic, Partition: p.Number, Start: b.Start, Before: from, Records: from - b.Start})
+		plan = append(plan, TrimmedPartition{Topic: p.Topic, Partition: p.Number, Start: b.Start, Before: from, Records: from - b.Start, Error: protected[p.Topic]})
 	}
 	slices.SortFunc(plan, func(x, y TrimmedPartition) int {
 		return ComparePartitions(Partition{Topic: x.Topic, Number: x.Partition}, Partition{Topic: y.Topic, Number: y.Partition})
@@ -54,21 +56,21 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, names []string, only []int32,
 	return plan, nil
 }
 
-// withoutRefused leaves out the topics whose cleanup.policy forbids a trim. One whose policy cannot be read stays.
+// withoutRefused leaves out the topics whose protection or cleanup.policy forbids a trim. One whose policy cannot be read stays.
 func withoutRefused(ctx context.Context, cl *kgo.Client, plan []TrimmedPartition) []TrimmedPartition {
 	refused := map[string]bool{}
 	topics := Proposal{Trimmed: plan}.trimmedRecords().topics()
 	_ = eachConfig(ctx, cl, kmsg.ConfigResourceTypeTopic, topics, []string{"cleanup.policy"}, func(topic string, c describedConfig) {
 		refused[topic] = c.Value != nil && !strings.Contains(*c.Value, "delete")
 	})
-	return slices.DeleteFunc(slices.Clone(plan), func(t TrimmedPartition) bool { return refused[t.Topic] })
+	return slices.DeleteFunc(slices.Clone(plan), func(t TrimmedPartition) bool { return refused[t.Topic] || t.Error != nil })
 }
 
 // Trim deletes the records of a plan, and notes the results in it.
 func Trim(ctx context.Context, cl *kgo.Client, plan []TrimmedPartition) error {
 	offsets := kadm.Offsets{}
 	for _, t := range plan {
-		if t.Records > 0 {
+		if t.Records > 0 && t.Error == nil {
 			offsets.AddOffset(t.Topic, t.Partition, t.Before, -1)
 		}
 	}
@@ -82,7 +84,7 @@ func Trim(ctx context.Context, cl *kgo.Client, plan []TrimmedPartition) error {
 	for i := range plan {
 		t := &plan[i]
 		answer, asked := answers.Lookup(t.Topic, t.Partition)
-		t.Error = NewProblem(answer.Err, "")
+		t.Error = cmp.Or(t.Error, NewProblem(answer.Err, ""))
 		t.Trimmed = asked && t.Error == nil
 	}
 	return nil

@@ -14,3 +14,15 @@ func TestKeepsMore(t *testing.T) {
 		}
 	}
 }
+
+func TestDeletesRecords(t *testing.T) {
+	for c, want := range map[[3]string]bool{
+		{"retention.ms", "10", "9"}: true, {"retention.ms", "9", "10"}: false, {"retention.bytes", "-1", "9"}: true, {"retention.ms", "9", "-1"}: false,
+		{"cleanup.policy", "compact", "delete"}: true, {"cleanup.policy", "compact,delete", "delete"}: false,
+		{"remote.storage.enable", "TRUE", "false"}: true, {"segment.ms", "10", "9"}: false,
+	} {
+		if DeletesRecords(c[0], c[1], c[2]) != want {
+			t.Errorf("%q: want %v", c, want)
+		}
+	}
+}

@@ -93,6 +93,16 @@ func (b *Broker) DescribeCreated(overrides map[string]string, dyn DynamicValues)
 	return all
 }
 
+// TopicDefault returns the value of a config for the topics that do not set it, or "".
+func (b *Broker) TopicDefault(name string) (string, Source) {
+	if k := lookup(ScopeTopic, name); k != nil {
+		if value, source := b.values.created(k); value != nil {
+			return *value, source
+		}
+	}
+	return "", SourceDefault
+}
+
 // created is a topic's value from the highest level at which any synonym of the
 // key is set.
 func (v *values) created(k *Key) (*string, Source) {

@@ -134,7 +134,7 @@ func noneOf(names []string, kind func(name string) bool, message string) *Error 
 
 func isReadOnly(name string) bool {
 	k := lookup(ScopeBroker, name)
-	return k != nil && k.Dynamic == ReadOnly || listenerBase(name) == proxyNetworks
+	return k != nil && k.Dynamic == ReadOnly
 }
 
 // needsListener reports whether a key is about key or trust stores, which can

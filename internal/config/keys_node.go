@@ -51,10 +51,10 @@ var nodeKeys = []Key{
 		used),
 	key("create.topic.policy.class.name", Class, null,
 		"Java class that may veto the creation of topics. Ottla cannot run Java classes and refuses to start with "+
-			"a policy that it would not enforce."),
+			"a policy that it would not enforce. Use [topic policies](policies.md) instead."),
 	key("alter.config.policy.class.name", Class, null,
 		"Java class that may veto alterations of configs. Ottla cannot run Java classes and refuses to start with "+
-			"a policy that it would not enforce."),
+			"a policy that it would not enforce. Use [topic policies](policies.md) instead."),
 	key("config.providers", List, "",
 		"Names of plugins that resolve ${name:path:key} references inside config values. Ottla has Kafka's "+
 			"EnvVarConfigProvider, FileConfigProvider and DirectoryConfigProvider, for values set at the start.",

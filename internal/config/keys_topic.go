@@ -127,6 +127,10 @@ var topicKeys = []Key{
 		"Present after a change from page-cache to fsync, until every replica has flushed its records. Until then the topic "+
 			"is only as safe as with page-cache. Only the controller sets and deletes it.",
 		extension, used, since("0.4.0")),
+	key(TopicProtected, Boolean, "false",
+		"Whether the cluster refuses to delete the topic or its records, and to change a config of the topic so that it keeps less. "+
+			"Retention and compaction continue. See [protected topics](policies.md#protected-topics).",
+		extension, used, since("0.8.0")),
 	key(TopicBalance, Boolean, "true",
 		"Whether the controller may move the replicas and leaders of this topic. With false it does not even replace the replicas of a broker that is gone.",
 		extension, used, since("0.4.0")),

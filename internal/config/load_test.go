@@ -211,7 +211,7 @@ func TestRefusals(t *testing.T) {
 		{"negative id", "node.id=-1", "Invalid value -1 for configuration node.id: Value must be at least 0 (set by server.properties:1)"},
 		{"authorizer", "authorizer.class.name=com.example.StandardAuthorizer", "authorizer.class.name names a Java class that Ottla cannot run; write org.apache.kafka.metadata.authorizer.StandardAuthorizer (set by server.properties:1)"},
 		{"class of a mechanism", "listener.name.a.plain.sasl.login.class=X", "listener.name.a.plain.sasl.login.class names a Java class that Ottla cannot run; use sasl.jaas.config (set by server.properties:1)"},
-		{"policy", "create.topic.policy.class.name=X", "create.topic.policy.class.name names a Java class that Ottla cannot run; limit who may create topics with ACLs (set by server.properties:1)"},
+		{"policy", "create.topic.policy.class.name=X", "create.topic.policy.class.name names a Java class that Ottla cannot run; remove the key, and state its rules as topic policies in the file of 'ottla apply' (docs/policies.md) (set by server.properties:1)"},
 		{"provider", "config.providers=env\nlog.dirs=${env:X}", "log.dirs refers to ${env:X}: the provider's class must be Kafka's EnvVarConfigProvider, FileConfigProvider or DirectoryConfigProvider (set by server.properties:2)"},
 		{"a voter twice", "controller.quorum.voters=1@a:1,1@b:1", "controller.quorum.voters has a node id twice (set by server.properties:1)"},
 		{"another voter", "controller.quorum.voters=2@a:1", "If process.roles contains the 'controller' role, the node id 1 must be included in the set of voters controller.quorum.voters=2@a:1 (set by server.properties:1)"},

@@ -15,9 +15,6 @@ func TestProxyNetworks(t *testing.T) {
 	if got := fmt.Sprint(b.ProxyNetworks("A"), b.ProxyNetworks("B"), b.Unused(), b.Warnings); got != "[] [10.0.0.7/32 10.1.0.0/16 fd00::/8] [] []" {
 		t.Errorf("got %s", got)
 	}
-	if err := b.ValidateBroker(map[string]string{ProxyNetworksKey("A"): "10.0.0.7"}, true); err == nil {
-		t.Error("a change at run time is accepted, and has no effect")
-	}
 	for line, want := range map[string]string{
 		ProxyNetworksKey("B") + "=10.0.0.0/33":       "Invalid value 10.0.0.0/33 for configuration " + proxyNetworks + ": Each entry must be an IP address or a CIDR block",
 		ProxyNetworksKey("B") + "=10.0.0.7,balancer": "Invalid value balancer",

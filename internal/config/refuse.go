@@ -6,6 +6,8 @@ import (
 	"strings"
 )
 
+const usePolicies = "remove the key, and state its rules as topic policies in the file of 'ottla apply' (docs/policies.md)"
+
 // plugins are the keys that name Java classes which protect something. Ottla cannot
 // run them, and ignoring them would remove the protection.
 var plugins = map[string]struct {
@@ -15,8 +17,8 @@ var plugins = map[string]struct {
 	"authorizer.class.name":                {[]string{"StandardAuthorizer"}, "write org.apache.kafka.metadata.authorizer.StandardAuthorizer"},
 	"principal.builder.class":              {[]string{"DefaultKafkaPrincipalBuilder"}, "use ssl.principal.mapping.rules or sasl.oauthbearer.sub.claim.name"},
 	"security.providers":                   {nil, "remove the key"},
-	"create.topic.policy.class.name":       {nil, "limit who may create topics with ACLs"},
-	"alter.config.policy.class.name":       {nil, "limit who may alter configs with ACLs"},
+	"create.topic.policy.class.name":       {nil, usePolicies},
+	"alter.config.policy.class.name":       {nil, usePolicies},
 	"ssl.engine.factory.class":             {[]string{"DefaultSslEngineFactory"}, "use ssl.keystore.location; a changed file is reloaded"},
 	"sasl.login.class":                     {[]string{"DefaultLogin", "OAuthBearerRefreshingLogin"}, "use sasl.jaas.config"},
 	"sasl.client.callback.handler.class":   {[]string{"SaslClientCallbackHandler", "OAuthBearerSaslClientCallbackHandler"}, "use sasl.jaas.config"},

@@ -197,7 +197,7 @@ func TestSynonymsExist(t *testing.T) {
 	none := []string{"remote.storage.enable", "remote.log.copy.disable", "remote.log.delete.on.disable",
 		"leader.replication.throttled.replicas", "follower.replication.throttled.replicas", "internal.segment.bytes",
 		"share.auto.offset.reset", "share.isolation.level", "share.renew.acknowledge.enable"}
-	noField := []string{RunAs, "remote.copy.lag.ms", "remote.copy.lag.bytes", TopicDurability, DurabilityPending, RestoreProblem, FormerTopics, PruneKeep, MirrorName, TargetReplicas, TargetMinISR, TopicBalance, BalanceMoves, "ottla.quota.storage.bytes"}
+	noField := []string{TopicProtected, RunAs, "remote.copy.lag.ms", "remote.copy.lag.bytes", TopicDurability, DurabilityPending, RestoreProblem, FormerTopics, PruneKeep, MirrorName, TargetReplicas, TargetMinISR, TopicBalance, BalanceMoves, "ottla.quota.storage.bytes"}
 	for _, k := range slices.Concat(Keys(ScopeTopic), Keys(ScopeGroup)) {
 		if (len(k.BrokerSynonyms) == 0) != (k.Extension && k.Name != TopicDurability || IsDeadLetterKey(k.Name) || slices.Contains(none, k.Name)) {
 			t.Errorf("%s falls back to %v", k.Name, k.BrokerSynonyms)

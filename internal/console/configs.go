@@ -11,6 +11,7 @@ import (
 	"ottla/internal/client"
 	"ottla/internal/client/delaystart"
 	"ottla/internal/client/display"
+	"ottla/internal/config"
 )
 
 var configFields = []field{
@@ -98,18 +99,18 @@ func (c *call) resetConfig() error {
 }
 
 // changeConfig lets the cluster check a change before the user is asked to confirm it.
-func (c *call) changeConfig(config client.Config, value, flag string, change client.ConfigChange) error {
+func (c *call) changeConfig(now client.Config, value, flag string, change client.ConfigChange) error {
 	c.panel.Command = display.ShellLine(arguments("topic config", []string{flag}, []string{c.name}))
-	from, to := cmp.Or(client.FormatConfigValue(config.Name, config.ValueText()), "empty"), cmp.Or(client.FormatConfigValue(config.Name, value), "empty")
-	if client.DeletesRecords(config.Name, config.ValueText(), value) {
-		c.warn("Changing %s from %s to %s can delete records of %s. Changing it back does not restore them.", config.Name, from, to, c.name)
+	from, to := cmp.Or(client.FormatConfigValue(now.Name, now.ValueText()), "empty"), cmp.Or(client.FormatConfigValue(now.Name, value), "empty")
+	if config.DeletesRecords(now.Name, now.ValueText(), value) {
+		c.warn("Changing %s from %s to %s can delete records of %s. Changing it back does not restore them.", now.Name, from, to, c.name)
 	}
 	c.warnOfConfigs(change)
 	change.DryRun = c.mustConfirm()
 	altered, err := client.AlterConfigs(c.ctx, c.kafka, kmsg.ConfigResourceTypeTopic, []string{c.name}, change)
 	for _, r := range altered {
 		if c.checkTopic(r.Name, r.Error) && r.Altered {
-			c.addText("%s is now %s; it was %s", config.Name, to, from)
+			c.addText("%s is now %s; it was %s", now.Name, to, from)
 		}
 	}
 	return err

@@ -94,7 +94,8 @@ func applyOps(v *view, at metadata.ConfigResource, ops []configOp, next map[stri
 				return nil, protocol.Errorf(protocol.InvalidConfig,
 					"The configuration value cannot be added because it exceeds the maximum value size of %d bytes.", math.MaxInt16)
 			}
-			if err := cmp.Or(checkExtension(v, at, op.name), checkTopicDurability(v, at, op.name), checkShareOrder(v, at, op.name, *value)); err != nil {
+			if err := cmp.Or(checkExtension(v, at, op.name), checkTopicDurability(v, at, op.name), checkShareOrder(v, at, op.name, *value),
+				checkNewLimit(v, at, op.name, *value)); err != nil {
 				return nil, err
 			}
 		}
@@ -110,7 +111,7 @@ func finishTopic(v *view, at metadata.ConfigResource, records []metadata.Message
 	}
 	state := *v.topicState(at.Name)
 	state.Configs = next
-	if err := v.checkTopic(&state); err != nil {
+	if err := v.checkTopic(&state, 0); err != nil {
 		return nil, err
 	}
 	v.noteTopic(&state)
@@ -233,6 +234,8 @@ func validateConfigs(v *view, at metadata.ConfigResource, configs map[string]str
 		return configError(v.cfg.ValidateGroup(configs))
 	case metadata.ResourceClientMetrics:
 		return validateClientMetrics(v, at.Name, configs)
+	case metadata.ResourceTopicPolicies:
+		return validatePolicies(at.Name, configs)
 	}
 	return protocol.Errorf(protocol.InvalidRequest, "Unknown resource type %d", at.Type)
 }

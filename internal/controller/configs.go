@@ -129,10 +129,11 @@ func alterEach(v *view, all []alteration, replace bool) (records []metadata.Mess
 		if err == nil {
 			err = unknown.check(a.at)
 		}
+		if err == nil && replace {
+			omitted := removals(v, a)
+			a.ops, err = append(a.ops, omitted...), checkOmitted(v, a.at, omitted)
+		}
 		if err == nil {
-			if replace {
-				a.ops = append(a.ops, removals(v, a)...)
-			}
 			made, err = alterResource(v, a.at, a.ops, false)
 		}
 		records, errs = append(records, made...), append(errs, err)
@@ -218,7 +219,7 @@ func checkAlteration(v *view, at metadata.ConfigResource, ops []configOp, times 
 	switch at.Type {
 	case metadata.ResourceBroker:
 		return checkBrokerName(v, at.Name)
-	case metadata.ResourceTopic, metadata.ResourceClientMetrics, metadata.ResourceGroup:
+	case metadata.ResourceTopic, metadata.ResourceClientMetrics, metadata.ResourceGroup, metadata.ResourceTopicPolicies:
 		return nil
 	}
 	return protocol.Errorf(protocol.InvalidRequest, "Unknown resource type %d", at.Type)

@@ -122,7 +122,7 @@ func createTopic(v *view, t *kmsg.CreateTopicsRequestTopic, mirror string) ([]me
 		return nil, none, err
 	}
 	state := mirroredBy(topicrule.Topic{Name: t.Topic, Partitions: len(partitions), Configs: configs}, mirror)
-	if err := v.checkTopic(state); err != nil {
+	if err := v.checkTopic(state, len(partitions[0].replicas)); err != nil {
 		return nil, none, err
 	}
 	if err := v.admitPartitions(t.Topic, partitions); err != nil {

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -8,6 +9,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/runas"
+	"ottla/internal/topicrule"
 )
 
 // DeleteTopics deletes topics, by name or, since version 6, by id.
@@ -118,7 +120,7 @@ func (d *deletion) decide() (records []metadata.Message) {
 }
 
 func (d *deletion) remove(records []metadata.Message, t *metadata.Topic) []metadata.Message {
-	err := checkDeletable(d.v, t.Name)
+	err := cmp.Or(checkDeletable(d.v, t.Name), CheckUnprotected(d.v.img, t.Name, topicrule.NotDeleted))
 	if err == nil {
 		err = d.v.mutate(t.NumPartitions())
 	}

@@ -105,6 +105,9 @@ func Extensions(img *metadata.Image) []string {
 			}
 		}
 	}
+	if len(Policies(img)) > 0 {
+		used[config.TopicPolicies] = true
+	}
 	for q := range img.ClientQuotas() {
 		for _, name := range []string{quota.StorageKey, quota.PartitionsKey} {
 			if _, ok := q.Values[name]; ok {

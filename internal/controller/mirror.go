@@ -219,7 +219,7 @@ func alterMirrorTopic(v *view, mirror string, t *MirrorTopic) (records []metadat
 	case topic == nil || topic.Name != t.Name:
 		return nil, protocol.Errorf(protocol.UnknownTopicID, "the topic was deleted")
 	case owner == "" && t.Phase == config.Held:
-		if err := v.checkTopic(mirroredBy(*v.topicState(t.Name), mirror)); err != nil {
+		if err := v.checkTopic(mirroredBy(*v.topicState(t.Name), mirror), 0); err != nil {
 			return nil, err
 		}
 	case owner != mirror:

@@ -73,7 +73,7 @@ func growTopic(v *view, t *kmsg.CreatePartitionsRequestTopic, limit int) ([]meta
 	}
 	state := *v.topicState(t.Topic)
 	state.Partitions = int(t.Count)
-	if err := v.checkTopic(&state); err != nil {
+	if err := v.checkTopic(&state, 0); err != nil {
 		return nil, err
 	}
 	more := int(t.Count - have)

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -70,7 +71,7 @@ func reassign(v *view, name string, index int32, target []int32, anyFactor bool)
 	if target == nil {
 		err = cancelReassignment(v, t, p, change)
 	} else {
-		err = beginReassignment(v, p, target, anyFactor, change)
+		err = cmp.Or(beginReassignment(v, p, target, anyFactor, change), v.checkFactor(name, p, len(target)))
 	}
 	if err == nil {
 		err = v.admitReplicas(name, without(target, p.Replicas))
@@ -84,6 +85,9 @@ func reassign(v *view, name string, index int32, target []int32, anyFactor bool)
 	return nil, nil
 }
 
+// staying returns the replicas that a partition has when its reassignment, if any, is complete.
+func staying(p *metadata.Partition) []int32 { return without(union(p.Replicas, p.Adding), p.Removing) }
+
 // beginReassignment starts a reassignment to target. Until it completes, the partition
 // has both the old and the new replicas. build completes it immediately if the ISR
 // allows.
@@ -91,8 +95,7 @@ func beginReassignment(v *view, p *metadata.Partition, target []int32, anyFactor
 	if err := v.checkReplicas(target, -1); err != nil {
 		return err
 	}
-	stay := without(union(p.Replicas, p.Adding), p.Removing)
-	if !anyFactor && len(stay) != len(target) {
+	if stay := staying(p); !anyFactor && len(stay) != len(target) {
 		return protocol.Errorf(protocol.InvalidReplicationFactor, "The replication factor is changed from %d to %d", len(stay), len(target))
 	}
 	// Both lists are sorted, as Kafka's. They replace those of a reassignment in

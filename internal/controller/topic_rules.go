@@ -28,14 +28,19 @@ func (v *view) topicState(name string) *topicrule.Topic {
 }
 
 // checkTopic refuses the next state of a topic. Every decision that creates a topic, or changes its
-// configs or partitions for a user, asks it, and calls noteTopic when nothing else can refuse.
-func (v *view) checkTopic(next *topicrule.Topic) error {
+// configs or partitions for a user, asks it, and calls noteTopic when nothing else can refuse. replicas
+// is that of a new topic, and otherwise 0.
+func (v *view) checkTopic(next *topicrule.Topic, replicas int) error {
 	now := v.topicState(next.Name)
 	if err := checkNewTarget(v, now, next); err != nil {
 		return err
 	}
 	rules := topicrule.Cluster{Find: v.topicState} // the settings of brokers lead only to warnings
-	return rules.CheckChange(now, next, v.delayTopicOf)
+	err := rules.CheckChange(now, next, v.delayTopicOf)
+	if err == nil && now != nil {
+		err = topicrule.CheckProtected(now, next, v.inherited)
+	}
+	return cmp.Or(err, v.checkPolicy(now, next, replicas))
 }
 
 func (v *view) noteTopic(t *topicrule.Topic) {

@@ -117,6 +117,7 @@ var traitConfigs = map[string]configs{
 	"dead-letter": {config.DeadLettersEnable: " TRUE"},
 	"compacted":   {"cleanup.policy": " compact"},
 	"page-cache":  {config.TopicDurability: "page-cache"},
+	"protected":   {config.TopicProtected: "True"},
 }
 
 // give makes one change that gives a topic the traits.
@@ -152,6 +153,7 @@ var pairs = map[string]string{
 	"dead-letter": "RW..R.",
 	"compacted":   ".W..R.W",
 	"page-cache":  "R...W...",
+	"protected":   "..R......",
 }
 
 func TestEachPairOfTraits(t *testing.T) {
@@ -165,6 +167,9 @@ func TestEachPairOfTraits(t *testing.T) {
 			topic := cmp.Or(configs{"internal": config.SchemasTopic, "audit": "audit"}[a], "x")
 			for _, steps := range [][][]string{{{a, b}}, {{a}, {b}}, {{b}, {a}}} {
 				if want == '-' || len(steps) == 2 && steps[1][0] == "restoring" { // a restore begins with a new topic
+					continue
+				}
+				if want == '.' && len(steps) == 2 && steps[0][0] == "protected" { // it refuses the traits that keep less
 					continue
 				}
 				r, refused, got := base.fork(), "", byte('.')

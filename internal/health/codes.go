@@ -178,7 +178,7 @@ var (
 		"A broker cannot create an internal topic, such as `__consumer_offsets`, so the groups, transactions or queues that need it fail.",
 		"Remove the cause that the message names, such as a size of segments below 1 MiB or a replication factor above the number of brokers.")
 	TopicRuleBroken = Define(OfNode, "topic_rule_broken",
-		"The roles and policies of a topic do not go together, or a delay topic does not fit its target.",
+		"The roles and modes of a topic do not go together, or a delay topic does not fit its target.",
 		"Follow the message. [Roles of topics](topic-roles.md) lists the rules.")
 	ApplyIncomplete = Define(OfNode, "apply_incomplete",
 		"The node could not apply a part of the file that `--apply` names.",
@@ -204,6 +204,9 @@ var (
 	ShareOrderIgnored = Define(OfNode, "share_order_ignored",
 		"Share groups have `ottla.share.order=key`, but a broker runs Apache Kafka or an older release, which delivers their records in any order.",
 		"Upgrade or unregister that broker, or stop the members of the groups.")
+	PoliciesIgnored = Define(OfNode, "policies_ignored",
+		"The cluster has topic policies, protected topics or quotas of partitions, but a node runs Apache Kafka or an older release, which ignores them.",
+		"Upgrade or unregister that node, or [remove those settings](policies.md#older-releases-and-apache-kafka).")
 	UncleanElection = Define(OfNode, "unclean_election",
 		"Within the last hour, the broker began to lead partitions that may have lost records. New records reuse the offsets of the lost records. "+
 			"A committed transaction may have lost a part of its records.",

@@ -36,7 +36,7 @@ func (e configEdit) does(effect func(name, from, to string) bool) bool {
 }
 
 func (e configEdit) deletesRecords() bool {
-	return e.does(client.DeletesRecords) || e.unknown && decidesRetention(e.key)
+	return e.does(config.DeletesRecords) || e.unknown && decidesRetention(e.key)
 }
 
 func changeOf(edits []configEdit) client.ConfigChange {
@@ -66,8 +66,9 @@ func (p *Plan) configEdits(r resource, want Configs) (edits []configEdit) {
 		return edits
 	}
 	for _, name := range slices.DeleteFunc(r.declared().names(), r.isSourceDefault) {
-		// The controller sets min.insync.replicas for the cluster, and refuses to delete it.
-		if _, listed := want[name]; !listed && !want.implies(name) && (r.name != "" || name != minISR) && p.owns(r.name) && p.prunes() {
+		// The controller sets min.insync.replicas for the cluster, and refuses to delete it. A protection must stop pruning.
+		stays := want.implies(name) || name == config.TopicProtected && client.IsTrue(r.find(name).ValueText())
+		if _, listed := want[name]; !listed && !stays && (r.name != "" || name != minISR) && p.owns(r.name) && p.prunes() {
 			edits = append(edits, configEdit{name: name, key: client.TopicConfigName(name)})
 		}
 	}

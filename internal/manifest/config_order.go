@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"ottla/internal/client"
+	"ottla/internal/config"
 )
 
 // This file tells which of two values of a topic config is the safer one.
@@ -24,7 +25,7 @@ func refusesRecords(name, from, to string) bool {
 }
 
 func keepsLess(name, from, to string) bool {
-	return client.DeletesRecords(name, from, to) || client.LowersDurability(name, from, to) || refusesRecords(name, from, to)
+	return config.DeletesRecords(name, from, to) || client.LowersDurability(name, from, to) || refusesRecords(name, from, to)
 }
 
 func keepsMore(name, from, to string) bool { return keepsLess(name, to, from) }

@@ -104,6 +104,8 @@ func (m *Manifest) readSection(f field, s Sources) {
 	switch f.key.Value {
 	case "cluster":
 		m.readCluster(f.value)
+	case "policies":
+		m.Policies = readEntries[Policy](m, f, s)
 	case "topics":
 		m.Topics = readEntries[Topic](m, f, s)
 	case "users":

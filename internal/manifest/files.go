@@ -79,6 +79,7 @@ func join(files []File, s Sources, sections parser) (*Manifest, error) {
 		j.file = f.Name
 		j.addRejected(part.rejected)
 		j.addCluster(part.Cluster)
+		addEntries(j, "policies", &j.Policies, part.Policies, Policy.name)
 		addEntries(j, "topics", &j.Topics, part.Topics, func(t Topic) string { return t.Name })
 		addEntries(j, "users", &j.Users, part.Users, func(u User) string { return u.Name })
 		addEntries(j, "quotas", &j.Quotas, part.Quotas, func(q Quota) string { _, name := q.entity(); return name })

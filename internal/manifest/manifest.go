@@ -21,14 +21,15 @@ import (
 
 // Manifest is the wanted state of a cluster. A section that is nil is neither read nor changed.
 type Manifest struct {
-	Cluster Cluster          `yaml:"cluster,omitempty"`
-	Topics  section[Topic]   `yaml:"topics,omitempty"`
-	Users   section[User]    `yaml:"users,omitempty"`
-	ACLs    section[ACL]     `yaml:"acls,omitempty"`
-	Quotas  section[Quota]   `yaml:"quotas,omitempty"`
-	Schemas section[Subject] `yaml:"schemas,omitempty"`
-	Mirrors section[Mirror]  `yaml:"mirrors,omitempty"`
-	Keep    Keep             `yaml:"keep,omitempty"`
+	Cluster  Cluster          `yaml:"cluster,omitempty"`
+	Policies section[Policy]  `yaml:"policies,omitempty"`
+	Topics   section[Topic]   `yaml:"topics,omitempty"`
+	Users    section[User]    `yaml:"users,omitempty"`
+	ACLs     section[ACL]     `yaml:"acls,omitempty"`
+	Quotas   section[Quota]   `yaml:"quotas,omitempty"`
+	Schemas  section[Subject] `yaml:"schemas,omitempty"`
+	Mirrors  section[Mirror]  `yaml:"mirrors,omitempty"`
+	Keep     Keep             `yaml:"keep,omitempty"`
 
 	rejected rejected
 	unread   string // see SetUnread
@@ -78,7 +79,7 @@ func Parse(content []byte, s Sources) (*Manifest, error) {
 		return nil, err
 	}
 	return m, cmp.Or(
-		m.Cluster.Configs.resolve(), resolveLevel(&m.Cluster.SchemaCompatibility),
+		m.Cluster.Configs.resolve(), resolveLevel(&m.Cluster.SchemaCompatibility), resolveAll("policies", m.Policies, s),
 		resolveAll("topics", m.Topics, s), resolveAll("users", m.Users, s), resolveAll("acls", m.ACLs, s),
 		resolveAll("quotas", m.Quotas, s), resolveAll("schemas", m.Schemas, s), resolveAll("mirrors", m.Mirrors, s),
 	)

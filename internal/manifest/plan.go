@@ -152,7 +152,8 @@ type step struct {
 type phase int
 
 const (
-	raisingDefaults  phase = iota // see splitDefaults
+	changingPolicies phase = iota // see comparePolicies
+	raisingDefaults               // see splitDefaults
 	creatingACLs                  // before the users that they limit
 	precedingTargets              // of new delay topics, which an existing target could refuse
 	building
@@ -161,6 +162,7 @@ const (
 	loweringTopics
 	loweringDefaults
 	removingReplicas
+	firstPolicies
 	creatingRiskyACLs // those that may lock the caller out
 	deleting
 	changingOwnPassword

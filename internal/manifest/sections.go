@@ -21,6 +21,7 @@ type sectionType struct {
 var sections = []sectionType{
 	{"topics", func(m *Manifest) bool { return m.Topics != nil }, (*Plan).compareTopics, (*Manifest).exportTopics},
 	{"cluster configs", func(m *Manifest) bool { return m.Cluster.Configs != nil }, (*Plan).compareCluster, (*Manifest).exportCluster},
+	{"policies", func(m *Manifest) bool { return m.Policies != nil }, (*Plan).comparePolicies, (*Manifest).exportPolicies},
 	{"schemas", func(m *Manifest) bool { return m.Schemas != nil || m.Cluster.SchemaCompatibility != "" }, (*Plan).compareSchemas, (*Manifest).exportSchemas},
 	{"quotas", func(m *Manifest) bool { return m.Quotas != nil }, (*Plan).compareQuotas, (*Manifest).exportQuotas},
 	{"users", func(m *Manifest) bool { return m.Users != nil }, (*Plan).compareUsers, (*Manifest).exportUsers},

@@ -281,7 +281,15 @@ func (p *Plan) deleteTopics(ctx context.Context, unlisted []string) {
 		// By custom, tools and services begin the names of their topics with an underscore.
 		return strings.HasPrefix(name, "_") || !p.owns(name) || p.keeps("topic", name) || p.brokers().auditTo(name)
 	})
-	for _, name := range p.withoutMirrored(ctx, unlisted) {
+	var protected map[string]*client.Problem
+	if unlisted = p.withoutMirrored(ctx, unlisted); p.options.Prune {
+		protected = client.Protections(ctx, p.options.Client, unlisted, topicrule.NotDeleted)
+	}
+	for _, name := range unlisted {
+		if refused := protected[name]; refused != nil {
+			p.add(Change{Action: Delete, Kind: "topic", Name: name}, func(context.Context, bool) error { return errorOf(refused) })
+			continue
+		}
 		if p.options.Prune {
 			p.proposal.DeletedTopics = append(p.proposal.DeletedTopics, name)
 		}

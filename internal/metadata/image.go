@@ -126,6 +126,9 @@ const (
 	ResourceGroupUser ResourceType = 103
 	// So is this one, which says where the configs of a topic come from.
 	ResourceConfigOrigins ResourceType = 104
+	// ResourceTopicPolicies is also Ottla's own, but the APIs for configs describe and alter it. Its only
+	// resource has an empty name, and its configs are topicrule.Policies.
+	ResourceTopicPolicies ResourceType = 105
 )
 
 // ConfigResource names a resource that has configs. The broker resource with an

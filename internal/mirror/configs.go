@@ -32,14 +32,6 @@ func valueOf(configs map[string]string, name string) string {
 	return key.Default
 }
 
-// century is a time in milliseconds that stands for no limit, and to which any broker can add its clock.
-const century = "3153600000000"
-
-// keepAll has the value of each deleting config by which it deletes nothing.
-var keepAll = map[string]string{
-	"cleanup.policy": "", "delete.retention.ms": century, "min.compaction.lag.ms": century, "retention.bytes": "-1", "retention.ms": "-1",
-}
-
 // toFollow returns what a note keeps of the effective configs of the source, and says what is not copied as it is.
 // In place of a value that is unknown, nothing is deleted.
 func toFollow(effective map[string]string) (configs map[string]string, notices []string, _ error) {
@@ -49,7 +41,7 @@ func toFollow(effective map[string]string) (configs map[string]string, notices [
 	configs = map[string]string{}
 	for _, name := range followed {
 		value, known := effective[name]
-		keeping, deletes := keepAll[name]
+		keeping, deletes := config.KeepingAll[name]
 		switch valid := config.ValidateTopicConfig(name, value) == nil; {
 		case !known && (name == "cleanup.policy" || name == "retention.ms"):
 			configs[name], notices = keeping, append(notices, fmt.Sprintf("the source does not report its %s, so that is %q here", name, keeping))
@@ -60,7 +52,7 @@ func toFollow(effective map[string]string) (configs map[string]string, notices [
 			configs[name] = value
 		case valid:
 		case name == "delete.retention.ms" && value == "-1": // Redpanda's default: tombstones stay
-			configs[name] = century
+			configs[name] = config.Century
 		case deletes:
 			if name == "cleanup.policy" && slices.Contains(policies(value), "compact") {
 				keeping = "compact" // so that tombstones are watched
@@ -70,7 +62,7 @@ func toFollow(effective map[string]string) (configs map[string]string, notices [
 			notices = append(notices, fmt.Sprintf("%s=%.80s is not valid here, and is not copied", name, value))
 		}
 	}
-	if configs["min.compaction.lag.ms"] == century {
+	if configs["min.compaction.lag.ms"] == config.Century {
 		delete(configs, "max.compaction.lag.ms") // it must not be lower
 	}
 	return configs, notices, nil

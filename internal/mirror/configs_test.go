@@ -41,8 +41,8 @@ func TestUnknownRetentionIsNoDefault(t *testing.T) {
 		{"segment.ms", "1", "-1"}, // the source tells no retention.ms
 		{"retention.ms", "infinite", "-1"},
 		{"retention.bytes", "none", "-1"},
-		{"delete.retention.ms", "-1", century},
-		{"min.compaction.lag.ms", "-1", century},
+		{"delete.retention.ms", "-1", config.Century},
+		{"min.compaction.lag.ms", "-1", config.Century},
 		{"cleanup.policy", "archive,delete", ""},
 		{"cleanup.policy", "archive,compact", "compact"},
 	} {

@@ -66,6 +66,11 @@ var Conflicts = []Conflict{
 		"%s cannot be written by both a mirror and a restore.", "Wait for the restore, or restore it under another name.",
 	},
 	{
+		Mirrored, Protected, AnyChange,
+		"%s cannot be both protected and written by a mirror, which deletes the records that its source lacks.",
+		"Set ottla.protected=false while a mirror writes the topic, and protect it after a promotion.",
+	},
+	{
 		Delay, Tiered, AnyChange,
 		"The delay topic %s cannot have remote.storage.enable=true.", "Set that on its target.",
 	},

@@ -9,7 +9,7 @@ import (
 
 // Package controller tests the rules through each change that can break them.
 func TestManualListsTheConflicts(t *testing.T) {
-	text := "\n| role or policy | given by |\n|---|---|\n"
+	text := "\n| role or mode | given by |\n|---|---|\n"
 	for _, trait := range All {
 		by := "its name"
 		if trait.Config != "" {

@@ -1,11 +1,12 @@
-// Package topicrule decides what a topic may be: which roles and policies go together, and how a
-// delay topic must fit its target. It is pure.
+// Package topicrule decides what a topic may be: which traits go together, how a delay topic must
+// fit its target, what an administrator's policy allows, and what a protection refuses. It is pure.
 //
 // The rules judge a state, not the command that leads to it. The controller refuses a change by
 // them, and health names the topics that break one. Commands warn by them, and an export leaves
 // out what another cluster would refuse.
 //
-// Start reading at Cluster.Check, then Conflicts. change.go has what a topic may become.
+// Start reading at Cluster.Check, then Conflicts. change.go has what a topic may become, and
+// Policies.Check what an administrator allows.
 package topicrule
 
 import (
@@ -50,10 +51,10 @@ type Cluster struct {
 	Compacts bool
 }
 
-// Traits is a set of roles and policies.
+// Traits is a set of roles and ways to keep records.
 type Traits uint16
 
-// The roles say who writes a topic, or where its records go. The policies, from Compacted on, say
+// The roles say who writes a topic, or where its records go. The others, from Compacted on, say
 // how it keeps them.
 const (
 	Internal Traits = 1 << iota
@@ -65,9 +66,10 @@ const (
 	DeadLetter
 	Compacted
 	PageCache
+	Protected
 )
 
-// Trait describes a role or a policy.
+// Trait describes one of the Traits.
 type Trait struct {
 	Traits
 	Name string
@@ -79,7 +81,7 @@ type Trait struct {
 func always(string) bool       { return true }
 func isTrue(value string) bool { return equal(value, "true") }
 
-// All lists the roles and policies.
+// All lists the traits.
 var All = []Trait{
 	{Internal, "internal", "", nil},
 	{Audit, "audit", "", nil},
@@ -90,6 +92,7 @@ var All = []Trait{
 	{DeadLetter, "dead-letter", config.DeadLettersEnable, isTrue},
 	{Compacted, "compacted", "cleanup.policy", func(value string) bool { return strings.Contains(value, "compact") }},
 	{PageCache, "page-cache", config.TopicDurability, func(value string) bool { return equal(value, "page-cache") }},
+	{Protected, "protected", config.TopicProtected, isTrue},
 }
 
 // Keys returns the configs that give a topic its traits.
@@ -102,7 +105,7 @@ func Keys() (keys []string) {
 	return keys
 }
 
-// TraitsOf derives the roles and policies of a topic.
+// TraitsOf derives the traits of a topic.
 func (c *Cluster) TraitsOf(t *Topic) (s Traits) {
 	if config.IsInternal(t.Name) {
 		s |= Internal

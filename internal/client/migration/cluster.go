@@ -95,6 +95,9 @@ func (c *Cluster) checkWayBack(r *Report) {
 		if name == config.DelayTarget {
 			remedy = "wait until the pending records are delivered, and delete the topic. To keep the records instead, set " + config.DelayPaused + "=true, and then delete the ottla.delay settings"
 		}
+		if name == config.TopicPolicies {
+			remedy = "save them with 'ottla export', and delete them: apply a file that has only 'policies: []', with --prune"
+		}
 		if name == config.MirrorName || name == config.MirrorState {
 			remedy = "promote the topics with 'ottla mirror promote NAME', and delete the mirror"
 		}

@@ -84,7 +84,7 @@ func (t *topicRestore) stricterConfig() string {
 	for _, setting := range t.configs {
 		name, value, _ := strings.Cut(setting, "=")
 		key, _ := config.Lookup(config.ScopeTopic, name)
-		if client.DeletesRecords(name, cmp.Or(t.oldConfigs[name], key.Default), value) {
+		if config.DeletesRecords(name, cmp.Or(t.oldConfigs[name], key.Default), value) {
 			return name
 		}
 	}

@@ -8,12 +8,13 @@ import (
 	"ottla/internal/topicrule"
 )
 
-// excusedRoles has the roles and policies that no topic of the application is created with.
+// excusedRoles has the traits that no topic of the application is created with.
 var excusedRoles = map[string]string{
 	"internal":  "the brokers create such topics for the application's groups, transactions and schemas",
 	"restoring": "a topic has it during each restore",
 	"audit":     "no application reads it",
 	"mirrored":  "the topics of the standby have it",
+	"protected": "it only refuses the deletions and mirrors that the sequences need",
 }
 
 func TestEachRoleIsDrawnOrExcused(t *testing.T) {
