@@ -245,6 +245,9 @@ func (l *link) ping(ctx context.Context, cl *kgo.Client, servers []string) error
 		reason = op.Err.Error()
 	case errors.Is(err, context.DeadlineExceeded):
 		reason = fmt.Sprintf("no answer within %s", config.FormatDuration(l.timeout))
+		if cut := cutDial(cl); cut != nil {
+			reason += ": " + cut.Error()
+		}
 	}
 	return fmt.Errorf("%w at %s: %s", ErrNoKafka, strings.Join(servers, ","), reason)
 }

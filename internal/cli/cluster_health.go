@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"ottla/internal/client"
 	"ottla/internal/client/display"
 	"ottla/internal/config"
+	"ottla/internal/dial"
 	"ottla/internal/health"
 	"ottla/internal/xsync"
 )
@@ -93,10 +95,12 @@ func (h *healthCheck) check(ctx context.Context) (_ health.Report, err error) {
 		h.client, err = h.connect(ctx, h.skipSilentBrokers()...)
 	}
 	var report health.Report
-	if err == nil {
-		ctx, cancel := context.WithTimeout(ctx, h.timeout)
-		defer cancel()
-		report, err = client.CheckHealth(ctx, h.client, h.node)
+	for again, began := err == nil, time.Now(); again; {
+		checking, cancel := context.WithTimeout(ctx, h.timeout)
+		report, err = client.CheckHealth(checking, h.client, h.node)
+		cancel()
+		// A node has only a few seconds to answer, and a slow look-up of its name is not its fault.
+		again = (err != nil || report.Err() != nil) && time.Since(began) < h.timeout && errors.Is(cutDial(h.client), dial.ErrNoAnswerYet)
 	}
 	if err != nil && !isUsage(err) && !isDenied(err) {
 		return health.Unknown(err), nil

@@ -57,6 +57,8 @@ func (a *App) securityOf(p client.Properties, env security.Env) (*security.Clien
 type dialOption struct {
 	kgo.Opt
 	tls *tls.Config
+	// cut has the error of a dial that has ended with its request, for which franz-go returns only the error of the context.
+	cut chan error
 }
 
 // dialTimeout is a kgo.DialTimeout that connectOptions can read.
@@ -65,14 +67,30 @@ type dialTimeout struct {
 	limit time.Duration
 }
 
-// tlsOf returns the TLS settings of a client of newClient, or nil.
-func tlsOf(cl *kgo.Client) *tls.Config {
+func dialerOf(cl *kgo.Client) dialOption {
 	for _, opt := range cl.Opts() {
 		if own, ok := opt.(dialOption); ok {
-			return own.tls
+			return own
 		}
 	}
-	return nil
+	return dialOption{}
+}
+
+// tlsOf returns the TLS settings of a client of newClient, or nil.
+func tlsOf(cl *kgo.Client) *tls.Config { return dialerOf(cl).tls }
+
+// cutDial returns the error of a dial that has just ended with its request, or nil. The request returns first.
+func cutDial(cl *kgo.Client) error {
+	cut := dialerOf(cl).cut
+	if cut == nil {
+		return nil
+	}
+	select {
+	case err := <-cut:
+		return err
+	case <-time.After(100 * time.Millisecond):
+		return nil
+	}
 }
 
 // connectOptions returns how a client with the options more connects and logs in.
@@ -83,13 +101,21 @@ func (a *App) connectOptions(c *security.Client, more []kgo.Opt) []kgo.Opt {
 			limit = own.limit
 		}
 	}
+	cut := make(chan error, 1)
 	connect := func(ctx context.Context, _, addr string) (net.Conn, error) {
-		return dial.Within(ctx, limit, func(ctx context.Context) (net.Conn, error) { return c.Connect(ctx, addr) })
+		conn, err := dial.Within(ctx, limit, func(ctx context.Context) (net.Conn, error) { return c.Connect(ctx, addr) })
+		if deadline, ok := ctx.Deadline(); err != nil && (ctx.Err() != nil || ok && !time.Now().Before(deadline)) {
+			select {
+			case cut <- err:
+			default:
+			}
+		}
+		return conn, err
 	}
+	opts := []kgo.Opt{dialOption{kgo.Dialer(connect), c.TLS, cut}}
 	if a.Dial != nil && c.TLS == nil {
-		connect = a.Dial
+		opts[0] = kgo.Dialer(a.Dial)
 	}
-	opts := []kgo.Opt{dialOption{kgo.Dialer(connect), c.TLS}}
 	if c.SASL != nil {
 		opts = append(opts, kgo.SASL(c.SASL))
 	}

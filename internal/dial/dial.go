@@ -95,14 +95,20 @@ func (h Handshake) run(ctx context.Context, socket net.Conn, addr string) (net.C
 
 // Within calls open with a time limit that a slow look-up does not use up. It is for callers that try only once.
 func Within(ctx context.Context, limit time.Duration, open func(context.Context) (net.Conn, error)) (net.Conn, error) {
-	for {
+	try := func() (net.Conn, error) {
 		attempt, cancel := context.WithTimeout(ctx, limit)
-		conn, err := open(attempt)
-		cancel()
-		if !errors.Is(err, ErrNoAnswerYet) || ctx.Err() != nil {
-			return conn, err
-		}
+		defer cancel()
+		return open(attempt)
 	}
+	conn, err := try()
+	slow := errors.Is(err, ErrNoAnswerYet)
+	for errors.Is(err, ErrNoAnswerYet) && ctx.Err() == nil {
+		conn, err = try()
+	}
+	if slow && StepOf(err) != LookUp && isTimeout(err) && ctx.Err() == nil { // the answer may have left no time to connect
+		return try()
+	}
+	return conn, err
 }
 
 // Dial is a Func. Its errors wrap those of package net.

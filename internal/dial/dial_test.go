@@ -153,7 +153,12 @@ func TestASlowLookUpDoesNotUseUpTheOnlyAttempt(t *testing.T) {
 			w.Errorf("without name servers: %v", err)
 		}
 		w.resolves(5*time.Second, nil, "10.0.0.1")
-		conn, err := Within(w.Context(), 2*time.Second, open)
+		conn, err := Within(w.Context(), 2501*time.Millisecond, func(ctx context.Context) (net.Conn, error) {
+			return Broker(ctx, w.dialer.Dial, "n:9092", func(ctx context.Context, socket net.Conn) (net.Conn, error) {
+				<-time.After(10 * time.Millisecond) // more than the answer leaves of the second attempt
+				return socket, ctx.Err()
+			})
+		})
 		if err != nil {
 			w.Fatal(err)
 		}
