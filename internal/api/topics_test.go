@@ -535,13 +535,11 @@ func TestTopicIsReplacedMeanwhile(t *testing.T) {
 
 func TestTopologyCannotReachOtherTopics(t *testing.T) {
 	withNode(t, nil, func(t *testing.T, x *fixture) {
-		x.topic("bank.salaries", 1)
-		x.topic("__ottla_tier", 1)
 		for key, wanted := range map[string]bool{"ottla.restore.from": false, "ottla.delay.target": false, "ottla.durability": true} {
 			asked := kmsg.TopicInfo{Topic: "shop." + key, NumPartitions: 1, Configs: []kmsg.TopicInfoConfig{{Key: key, Value: "fsync"}}}
 			failure := x.h.createStreamsTopics(t.Context(), x.request(kmsg.NewPtrStreamsGroupHeartbeatRequest()), []kmsg.TopicInfo{asked})
-			if x.exists(asked.Topic) != wanted || strings.Contains(failure, "cannot set "+key) == wanted {
-				t.Errorf("%s: the topic exists: %t; the client is told %q", key, x.exists(asked.Topic), failure)
+			if exists := x.h.Controller.Image().TopicByName(asked.Topic) != nil; exists != wanted || strings.Contains(failure, "cannot set "+key) == wanted {
+				t.Errorf("%s: the topic exists: %t; the client is told %q", key, exists, failure)
 			}
 		}
 	})

@@ -61,6 +61,9 @@ func (r *Refusals) Explain(record *kgo.Record, err error) (atFault bool, _ error
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	p := r.partitions[record.Partition]
+	if p == nil && known.Code == kerr.PolicyViolation.Code { // not from Produce, so from Metadata, which has no message
+		return false, ErrorForCode(known.Code, new("a policy or quota may keep the topic from being created automatically; 'ottla topic create --dry-run' says why"))
+	}
 	if p == nil || known.Code != p.first.ErrorCode && known.Code != p.last.ErrorCode {
 		return false, err
 	}

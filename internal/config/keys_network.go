@@ -11,8 +11,7 @@ var networkKeys = []Key{
 			"listeners. The users must be able to reach them, so 0.0.0.0 is refused.",
 		nonEmptyList, used),
 	key("listener.security.protocol.map", String, "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT",
-		"Security protocol of each listener name, as NAME:PROTOCOL pairs. Ottla supports only PLAINTEXT so "+
-			"far and refuses to start with other protocols.",
+		"Security protocol of each listener name, as NAME:PROTOCOL pairs.",
 		perBroker, used),
 	key("inter.broker.listener.name", String, null,
 		"Listener over which brokers talk to each other. Not set: the one named after "+

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"ottla/internal/config"
@@ -135,22 +136,36 @@ type Shape struct {
 	Config func(name string) (value string, own bool)
 }
 
-// value returns what a limit judges. Two configs stand for others, and must not get past their limits.
+// value returns what a limit judges. Some configs stand for other settings, and must not get past their limits.
 func (s *Shape) value(name string) (value string, own bool) {
+	value, own = s.Config(name)
 	switch name {
 	case partitionsName:
-		return fmt.Sprint(s.Partitions), true
+		return strconv.Itoa(s.Partitions), true
 	case replicasName:
-		return fmt.Sprint(s.Replicas), true
+		return s.grown(strconv.Itoa(s.Replicas), true, config.TargetReplicas)
+	case "min.insync.replicas":
+		return s.grown(trim(value), own, config.TargetMinISR)
 	case "segment.bytes":
-		if value, own = s.Config("internal.segment.bytes"); own {
-			return trim(value), own
+		if inner, set := s.Config("internal.segment.bytes"); set {
+			value, own = inner, true
+		}
+	case "local.retention.ms", "local.retention.bytes":
+		if sameValue(name, value, "-2") {
+			value, _ = s.Config(strings.TrimPrefix(name, "local."))
 		}
 	}
-	if value, own = s.Config(name); strings.HasPrefix(name, "local.retention.") && sameValue(name, value, "-2") {
-		value, _ = s.Config(strings.TrimPrefix(name, "local."))
-	}
 	return trim(value), own
+}
+
+// grown returns the number to which the controller raises a setting by a target.
+func (s *Shape) grown(value string, own bool, targetKey string) (string, bool) {
+	target, _ := s.Config(targetKey)
+	now, _ := number("", value)
+	if later, set := number("", trim(target)); set && later > now {
+		return trim(target), true
+	}
+	return value, own
 }
 
 // Breaches describes the limits that a topic breaks. If the topic had another shape before, only what

@@ -35,6 +35,7 @@ func TestPolicies(t *testing.T) {
 		"short.*":        `{"configs":{"local.retention.ms":{"max":"1000"}}}`,
 		"long.*":         `{"configs":{"retention.ms":{"min":"1000"},"preallocate":{"allowed":["false"]},"ottla.delay.target":{"allowed":[""]}}}`,
 		"small.*":        `{"configs":{"ottla.quota.storage.bytes":{"max":"1000"}}}`,
+		"one.*":          `{"replicationFactor":{"max":"1"},"configs":{"min.insync.replicas":{"max":"2"}}}`,
 		"later.*":        `{"leaders":{"max":"1"}}`,
 	}
 	old := shape(64, 1, "retention.ms=-1")
@@ -52,6 +53,8 @@ func TestPolicies(t *testing.T) {
 		{"shop.a", nil, shape(1, 3, "cleanup.policy=delete, compact"), ""},
 		{"shop.a", nil, shape(1, 3, "cleanup.policy="), "must be delete or compact,delete, but is empty"},
 		{"shop.a", nil, shape(1, 3, "internal.segment.bytes=100"), "segment.bytes must be at least 16777216, but is 100"},
+		{"one.a", shape(1, 0), shape(1, 0, "ottla.target.replication.factor=3"), "replicationFactor must be at most 1, but is 3"},
+		{"one.a", shape(1, 0), shape(1, 0, "ottla.target.min.insync.replicas=3"), "min.insync.replicas must be at most 2, but is 3"},
 		{"shop.streams.a", nil, shape(100, 1, "retention.ms=-1"), ""},
 		{"shop", nil, shape(1, 3), `prefix "" allows no new topic`},
 		{"other", shape(1, 0), shape(2, 0), ""},
