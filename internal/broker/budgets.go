@@ -7,9 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/acl"
 	"ottla/internal/budgets"
 	"ottla/internal/controller"
 	"ottla/internal/monitoring"
+	"ottla/internal/security"
 )
 
 // Budgets returns the monitor of the node's limits.
@@ -27,6 +29,22 @@ func (n *Node) watchBudgets() {
 	if n.tier != nil {
 		n.budgets.Watch(n.tier.Budgets)
 	}
+}
+
+// newReserve returns a reserve whose teams are the prefixes on which an ACL allows the operation that takes memory.
+func (n *Node) newReserve(t acl.ResourceType, takes acl.Operation) *budgets.Reserve {
+	if n.security.Authorizer == nil {
+		return nil
+	}
+	return &budgets.Reserve{Elapsed: n.clock.Elapsed, Prefixes: func() (prefixes []string) {
+		for record := range n.controller.Image().ACLs() {
+			b := security.Binding(record)
+			if b.Type == t && b.Pattern == acl.Prefixed && b.Permission == acl.Allow && (b.Operation == takes || b.Operation == acl.All) {
+				prefixes = append(prefixes, b.Name)
+			}
+		}
+		return prefixes
+	}}
 }
 
 func (n *Node) partitionBudget(u *budgets.Uses) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/acl"
 	"ottla/internal/api"
 	"ottla/internal/backup"
 	"ottla/internal/config"
@@ -90,7 +91,7 @@ func (n *Node) listGroups(ctx context.Context, req *kmsg.ListGroupsRequest) *kms
 func (n *Node) openShares() service.Service {
 	n.shares = share.NewManager(share.Options{
 		Host: n.host, Code: api.LoggedCoordinatorCode(n.env.Log, share.Topic), CreateTopics: n.handler.CreateTopicsFor, Outdated: n.outdated,
-		ListGroups: n.listGroups,
+		ListGroups: n.listGroups, Reserve: n.newReserve(acl.Group, acl.Read),
 	})
 	return n.shares
 }
@@ -99,7 +100,7 @@ func (n *Node) openGroups() service.Service {
 	n.groups = group.NewCoordinator(group.Options{
 		NodeID: n.static.NodeID, Replicas: n.replicas, Config: n.config.Load, Now: n.wall.Now, Expiry: n.expiry, Elapsed: n.clock.Elapsed,
 		Random: n.env.random("groups"), Codecs: n.codecs, Log: n.env.Log, Shares: n.shares.Persister,
-		Code: api.LoggedCoordinatorCode(n.env.Log, group.Topic), Activity: n.activity,
+		Code: api.LoggedCoordinatorCode(n.env.Log, group.Topic), Activity: n.activity, Reserve: n.newReserve(acl.Group, acl.Read),
 	})
 	return n.groups
 }
@@ -116,7 +117,7 @@ func (n *Node) openTransactions() service.Service {
 		ProducerID: n.producerIDs.Next, RunsKafka: n.runsKafka,
 		Ask: n.brokers.Request, SendMarkers: n.markers.Request,
 		WriteGroupMarker: n.groups.WriteMarker, GroupTopic: group.Topic, MarkerCode: api.MarkerCode,
-		Code: api.LoggedCoordinatorCode(n.env.Log, txn.Topic), Activity: n.activity,
+		Code: api.LoggedCoordinatorCode(n.env.Log, txn.Topic), Activity: n.activity, Reserve: n.newReserve(acl.TransactionalID, acl.Write),
 		Now: n.wall.Now, Expiry: n.expiry, Elapsed: n.clock.Elapsed, Codecs: n.codecs, Log: n.env.Log,
 	})
 	return n.transactions

@@ -3,6 +3,8 @@ package coordinator
 import (
 	"cmp"
 	"container/heap"
+	"iter"
+	"maps"
 	"time"
 )
 
@@ -45,6 +47,9 @@ func (t *Timers[K]) Cancel(key K) {
 		heap.Remove(&t.entries, e.at)
 	}
 }
+
+// Keys iterates over the timers that are set, in no order.
+func (t *Timers[K]) Keys() iter.Seq[K] { return maps.Keys(t.byKey) }
 
 // Deadline returns a timer's deadline, or false if it is not set.
 func (t *Timers[K]) Deadline(key K) (time.Duration, bool) {

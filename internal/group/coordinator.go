@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/activity"
+	"ottla/internal/budgets"
 	"ottla/internal/config"
 	"ottla/internal/coordinator"
 	"ottla/internal/facts"
@@ -48,6 +49,8 @@ type Options struct {
 	Shares ShareStates
 	// Activity gets the events of groups. It may be nil.
 	Activity *activity.Store
+	// Reserve may be nil.
+	Reserve *budgets.Reserve
 }
 
 // Coordinator answers group requests. It has one method per API, called by the handler

@@ -17,8 +17,8 @@ import (
 type ledger struct {
 	// timers is counted apart from bytes, because it does not follow from the log.
 	bytes, timers atomic.Int64
-	// full reports whether the additional bytes exceed so many times the limit. Nil means no limit.
-	full func(more, times int64) bool
+	// full reports whether the additional bytes of a group exceed so many times the limit. Nil means no limit.
+	full func(group string, more, times int64) bool
 }
 
 func (l *ledger) add(n int) { l.bytes.Add(int64(n)) }
@@ -36,7 +36,7 @@ func (m *Machine) admit(group string, n int) error {
 	if m.groups[group] != nil {
 		times = 2
 	}
-	if m.kept.full(int64(n), times) {
+	if m.kept.full(group, int64(n), times) {
 		return protocol.CoordinatorLoadInProgress
 	}
 	return nil
@@ -99,8 +99,9 @@ func (t *timers) cancelMember(group, member string) {
 }
 
 // full is ledger.full for the groups of this node. It counts a refusal if it returns true.
-func (c *Coordinator) full(more, times int64) bool {
-	if (c.Kept()+more)/times <= c.memory() {
+func (c *Coordinator) full(group string, more, times int64) bool {
+	used, limit := c.Kept(), c.memory()
+	if (used+more)/times <= limit || c.options.Reserve.Admit(group, more, used, limit, c.holders) {
 		return false
 	}
 	c.refusals.Add(1)

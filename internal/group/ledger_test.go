@@ -44,6 +44,11 @@ func checkKept(t interface{ Errorf(string, ...any) }, m *Machine) {
 	if got, want := m.kept.bytes.Load(), int64(keptBy(m)); got != want {
 		t.Errorf("%d bytes are counted, %d are kept", got, want)
 	}
+	var named int64
+	m.holders(func(_ string, bytes int64) { named += bytes })
+	if counted := m.kept.bytes.Load() + m.kept.timers.Load(); named != counted {
+		t.Errorf("%d bytes are counted, %d have a holder", counted, named)
+	}
 }
 
 // When the memory for groups is used up, what would keep more is refused with an
@@ -51,7 +56,7 @@ func checkKept(t interface{ Errorf(string, ...any) }, m *Machine) {
 func TestMemoryOfGroupsIsBounded(t *testing.T) {
 	e := newHarness(t, 1)
 	var limit int64
-	e.m.kept.full = func(more, _ int64) bool { return e.m.kept.bytes.Load()+more > limit }
+	e.m.kept.full = func(_ string, more, _ int64) bool { return e.m.kept.bytes.Load()+more > limit }
 	join := func(group string, size int) protocol.Code {
 		var got protocol.Code
 		req := kmsg.NewPtrJoinGroupRequest()
@@ -164,7 +169,7 @@ func TestUpgradeNeedsMemory(t *testing.T) {
 	}))
 	for i, want := range []protocol.Code{protocol.CoordinatorLoadInProgress, protocol.None} {
 		limit := int64(1+i) << 20
-		e.m.kept.full = func(more, _ int64) bool { return e.m.kept.bytes.Load()+more > limit }
+		e.m.kept.full = func(_ string, more, _ int64) bool { return e.m.kept.bytes.Load()+more > limit }
 		if got := protocol.Code(e.beat(joining("c", "t")).ErrorCode); got != want || e.m.kept.bytes.Load() > limit {
 			t.Errorf("with memory for %d bytes: %v, and %d are kept", limit, got, e.m.kept.bytes.Load())
 		}
@@ -178,7 +183,7 @@ func TestExistingGroupsGetTwiceTheMemory(t *testing.T) {
 	w.newTopic("v", 3)
 	w.commit("app", "t", 1)
 	limit := w.m.kept.bytes.Load()
-	w.m.kept.full = func(more, times int64) bool { return w.m.kept.bytes.Load()+more > times*limit }
+	w.m.kept.full = func(_ string, more, times int64) bool { return w.m.kept.bytes.Load()+more > times*limit }
 	if got := fmt.Sprint(w.commit("new", "t", 1).Name(), " ", w.commit("app", "u", 1).Name()); got != "COORDINATOR_LOAD_IN_PROGRESS NONE" {
 		t.Errorf("a new group and an existing one: %s", got)
 	}

@@ -53,7 +53,7 @@ func TestSizeOf(t *testing.T) {
 
 // A nil field of a heartbeat keeps its value, so it frees no memory for the other field.
 func TestAdmitCountsUnchangedFields(t *testing.T) {
-	m, member := &Machine{kept: &ledger{full: func(_, _ int64) bool { return true }}}, &consumerMember{sub: &ConsumerGroupMemberMetadataValue{}}
+	m, member := &Machine{kept: &ledger{full: func(string, int64, int64) bool { return true }}}, &consumerMember{sub: &ConsumerGroupMemberMetadataValue{}}
 	member.sub.SubscribedTopicNames, member.sub.SubscribedTopicRegex = []string{"a"}, new("abcd")
 	for i, row := range []struct {
 		names []string

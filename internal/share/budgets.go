@@ -9,7 +9,7 @@ import (
 // Budgets is a budgets.Source.
 func (m *Manager) Budgets(u *budgets.Uses) {
 	c := m.Coordinator
-	u[budgets.ShareStates] = budgets.Use{Used: c.kept(), Limit: c.memory(), Refusals: c.refusals.Load(), Users: c.users}
+	u[budgets.ShareStates] = budgets.Use{Used: c.kept(), Limit: c.memory(), Refusals: c.refusals.Load(), Users: budgets.Holders(c.holders).Users("group")}
 	u[budgets.ShareMemory] = budgets.Use{
 		Used: m.bytes.Load(), Limit: m.memory(), Refusals: m.memoryRefusals.Load(), Users: m.users(sessionBytes, partitionBytes),
 	}
@@ -20,10 +20,10 @@ func (m *Manager) Budgets(u *budgets.Uses) {
 	}
 }
 
-func (c *Coordinator) users(ctx context.Context, t *budgets.Tally) {
+func (c *Coordinator) holders(ctx context.Context, add func(string, int64)) {
 	c.runtime.Visit(ctx, func(m *machine) {
 		for key, s := range m.states {
-			t.AddAlike("group", key.Group, s.bytes(key))
+			add(key.Group, s.bytes(key))
 		}
 	})
 }

@@ -45,8 +45,9 @@ func (c *Coordinator) newMachine(partition int32) *machine {
 }
 
 // full counts a refusal if it returns true.
-func (c *Coordinator) full() bool {
-	if c.kept() < c.memory() {
+func (c *Coordinator) full(key state.Key) bool {
+	used, limit := c.kept(), c.memory()
+	if used < limit || c.options.Reserve.Admit(key.Group, new(stored).bytes(key), used, limit, c.holders) {
 		return false
 	}
 	c.refusals.Add(1)

@@ -29,8 +29,8 @@ import (
 // Rejected: a compacted topic. Compaction would keep only the last update.
 type machine struct {
 	config func() *config.Broker
-	// full reports whether the states of all shards use up their memory.
-	full func() bool
+	// full reports whether the states of all shards leave no memory for a new one.
+	full func(state.Key) bool
 	// bytes is the memory of states. Any goroutine may read it.
 	bytes *atomic.Int64
 
@@ -114,7 +114,7 @@ func (m *machine) check(img *metadata.Image, verb state.Verb, op *state.Op, s *s
 		return protocol.Errorf(protocol.InvalidRequest, "An offset is out of range.")
 	case verb == state.Write && len(s.Batches)+2*len(op.Batches) > maxBatches && len(merged(s.State, op.State).Batches) > maxBatches:
 		return protocol.Errorf(protocol.InvalidRequest, "A share partition has at most %d state batches.", maxBatches)
-	case verb == state.Initialize && s == nil && m.full():
+	case verb == state.Initialize && s == nil && m.full(op.Key):
 		return protocol.Errorf(protocol.PolicyViolation, "The memory for share groups is used up.")
 	}
 	return nil

@@ -46,7 +46,7 @@ func newShard(t *testing.T) *shard {
 // load returns a machine that has read what is left of the log.
 func (s *shard) load() *machine {
 	cfg := &config.Broker{ShareGroups: config.ShareGroups{UpdatesPerSnapshot: 3, ColdSnapshotInterval: 20 * time.Second, PruneInterval: 3 * time.Second}}
-	m := &machine{config: func() *config.Broker { return cfg }, full: func() bool { return s.full }, bytes: new(atomic.Int64), states: map[state.Key]*stored{}}
+	m := &machine{config: func() *config.Broker { return cfg }, full: func(state.Key) bool { return s.full }, bytes: new(atomic.Int64), states: map[state.Key]*stored{}}
 	s.apply(m, s.start)
 	return m
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/activity"
+	"ottla/internal/budgets"
 	"ottla/internal/config"
 	"ottla/internal/coordinator"
 	"ottla/internal/metadata"
@@ -51,6 +52,8 @@ type Options struct {
 	Log    *slog.Logger
 	// Activity gets the events of transactional ids. It may be nil.
 	Activity *activity.Store
+	// Reserve may be nil.
+	Reserve *budgets.Reserve
 }
 
 // Coordinator runs a Machine for each partition of Topic that this node leads. Any goroutine may
@@ -264,9 +267,9 @@ func (c *Coordinator) memory() int64 {
 }
 
 // full counts a refusal if it returns true.
-func (c *Coordinator) full(more int) bool {
-	limit := c.memory()
-	if c.Metrics().Bytes+int64(more) <= limit {
+func (c *Coordinator) full(id string, more int) bool {
+	used, limit := c.Metrics().Bytes, c.memory()
+	if used+int64(more) <= limit || c.options.Reserve.Admit(id, int64(more), used, limit, c.holders) {
 		return false
 	}
 	c.refusals.Add(1)

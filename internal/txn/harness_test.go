@@ -62,7 +62,7 @@ func (h *harness) feature(level int) {
 func (h *harness) load(n int) {
 	h.log, h.held, h.callers = h.log[:n], nil, map[coordinator.Ticket]func(*result){}
 	h.epoch++
-	h.machine = newMachine(func() *config.Broker { return h.cfg }, func(int) bool { return h.full }, &totals{})
+	h.machine = newMachine(func() *config.Broker { return h.cfg }, func(string, int) bool { return h.full }, &totals{})
 	for _, r := range h.log {
 		h.must(h.machine.Apply(r, coordinator.Origin{}))
 	}

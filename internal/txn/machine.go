@@ -30,8 +30,8 @@ import (
 // a producer to some 60 transactions a second.
 type Machine struct {
 	config func() *config.Broker
-	// full tells whether the node has no memory for so many more bytes.
-	full   func(more int) bool
+	// full tells whether the node has no memory for so many more bytes of an id.
+	full   func(id string, more int) bool
 	totals *totals
 	gauges *gauges
 
@@ -114,7 +114,7 @@ const (
 	maxExpired = 10_000      // ids in one step
 )
 
-func newMachine(config func() *config.Broker, full func(int) bool, totals *totals) *Machine {
+func newMachine(config func() *config.Broker, full func(string, int) bool, totals *totals) *Machine {
 	g := &gauges{}
 	return &Machine{config: config, full: full, totals: totals, gauges: g, ids: ids{busy: map[string]*transaction{}, gauges: g}}
 }

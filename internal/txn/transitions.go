@@ -34,7 +34,7 @@ type Init struct {
 // decide aborts an ongoing transaction and answers when that is complete (T15).
 func (r *Init) decide(m *Machine, at coordinator.Moment, t *transaction) decision {
 	if t == nil {
-		if !r.Internal && m.full(idBytes+len(r.ID)) {
+		if !r.Internal && m.full(r.ID, idBytes+len(r.ID)) {
 			return exhausted
 		}
 		first := state{TxnMetadataValue: kmsg.NewTxnMetadataValue()}
@@ -115,7 +115,7 @@ func (r *Add) decide(m *Machine, at coordinator.Moment, t *transaction) decision
 		return decision{code: protocol.PolicyViolation}
 	case t.State == ongoing && size == before:
 		return decision{}
-	case !r.Internal && (size > smallPartitionsSize || t.State != ongoing && m.gauges.open.Load() >= fewOpen) && m.full(size-before):
+	case !r.Internal && (size > smallPartitionsSize || t.State != ongoing && m.gauges.open.Load() >= fewOpen) && m.full(r.ID, size-before):
 		return exhausted
 	case t.State != ongoing:
 		s.StartTimestamp = at.Wall
