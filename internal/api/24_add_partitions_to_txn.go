@@ -15,7 +15,7 @@ import (
 // Brokers send 4 and 5, to add for a client, to verify (KIP-890), or to find hanging transactions.
 func (h *Handler) addPartitionsToTxn(ctx context.Context, r *Request, req *kmsg.AddPartitionsToTxnRequest) (kmsg.Response, error) {
 	if req.Version < 4 {
-		return h.addForClient(ctx, req), nil
+		return h.addForClient(ctx, r, req), nil
 	}
 	if len(req.Transactions) == 0 {
 		if inquiry, ok := r.privateTag(req, txn.InquiryTag); ok {
@@ -35,14 +35,14 @@ func (h *Handler) addPartitionsToTxn(ctx context.Context, r *Request, req *kmsg.
 // shardCall is what a call of a coordinator or an append costs on a meter.
 const shardCall = 16 * meter.Lookup
 
-func (h *Handler) addForClient(ctx context.Context, req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
+func (h *Handler) addForClient(ctx context.Context, r *Request, req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
 	add := txn.Add{ID: req.TransactionalID, Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}}
 	for _, t := range req.Topics {
 		add.Partitions = add.Partitions.Append(t.Topic, t.Partitions...)
 	}
 	codes := txn.Codes(refuseInternalTopics)
 	if !slices.ContainsFunc(add.Partitions, func(t kmsg.TxnMetadataValueTopic) bool { return isInternalTopic(t.Topic) }) {
-		codes = h.Transactions.Add(ctx, add)
+		codes = h.addWithinQuota(ctx, r, add)
 	}
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	for _, t := range add.Partitions {

@@ -98,6 +98,8 @@ type Handler struct {
 	ProducerID func(context.Context) (int64, error)
 	// Writes decides whether a topic takes records.
 	Writes *service.WriteCheck
+	// FullTopics asks a leader for which topics a storage quota refuses a writer. It gets one partition of each.
+	FullTopics func(ctx context.Context, w service.Writer, leader int32, partitions map[string]int32) []string
 	// Quotas are the client quotas; nil is none. It is set before any listener serves.
 	Quotas *quota.Manager
 	// Telemetry receives the metrics of clients. It is set with Quotas.

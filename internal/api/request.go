@@ -124,6 +124,7 @@ type Session struct {
 	// client caches the result of Request.client.
 	client  string
 	refused refusedBatches
+	space   knownSpace
 	// Observed maintains sender and activity.
 	sender   sending
 	activity activity.Conn

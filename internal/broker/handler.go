@@ -29,6 +29,7 @@ func (n *Node) initBrokerHandler() {
 	h.ClusterID, h.Quorum, h.Outdated, h.Staleness = n.clusterID, n.quorum.Status, n.outdated, n.staleness
 	h.Storage, h.Replicas, h.Writes = n.storage, n.replicas, n.host.Writes
 	h.Groups, h.Transactions, h.Shares, h.ProducerID = n.groups, n.transactions, n.shares, n.producerIDs.Next
+	h.FullTopics = n.fullTopics
 	h.Status, h.Delays = n.describeHealth, n.describeDelays
 	h.AskControllers = n.askControllers
 	h.LagHistory, h.TotalLag = n.lags.Of, n.lags.Total

@@ -49,6 +49,7 @@ func (n *Node) openServices(context.Context) error {
 			Authorizer: n.security.Authorizer, Quotas: n.quotas, ValidateSchemas: n.validateSchemas,
 		},
 	}
+	service.Serve(n.router, kindSpace, n.tellFullTopics)
 	for _, open := range services {
 		if s := open(n); s != nil {
 			n.services = append(n.services, s)

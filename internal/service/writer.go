@@ -31,7 +31,7 @@ func (h *Host) Write(ctx context.Context, w Writer, topic *metadata.Topic, parti
 	req.Topics = []kmsg.ProduceRequestTopic{{
 		Topic: topic.Name, TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}},
 	}}
-	req.UnknownTags.Set(protocol.WriterTag, w.encode())
+	req.UnknownTags.Set(protocol.WriterTag, w.Encode())
 	resp, err := req.RequestWith(ctx, broker{h, leader})
 	if err != nil {
 		return err
@@ -50,9 +50,9 @@ func (h *Host) Write(ctx context.Context, w Writer, topic *metadata.Topic, parti
 	}
 }
 
-// encode returns the value of protocol.WriterTag: the kind, then the principal, the host, the
+// Encode returns the value of protocol.WriterTag: the kind, then the principal, the host, the
 // user and client id of the account, and the groups, as compact strings. Later releases may append fields.
-func (w *Writer) encode() []byte {
+func (w *Writer) Encode() []byte {
 	tag := []byte{byte(w.Kind)}
 	for _, field := range []string{w.User.Principal, w.User.Host.String(), w.Account.User, w.Account.ID, string(w.User.Groups)} {
 		tag = kbin.AppendCompactString(tag, field)

@@ -1,0 +1,66 @@
+package broker
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/acl"
+	"ottla/internal/protocol"
+	"ottla/internal/txn"
+)
+
+// The coordinator does not lead the partition, so it has to ask.
+func TestFullQuotaRefusesToAddAPartition(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(t *testing.T, c *cluster) {
+		x := c.transactor()
+		x.old = true
+		c.connect(1).setQuota("user", "ottla.quota.storage.bytes", 1000)
+		x.add("a")
+		x.ok(x.produce("a", strings.Repeat("x", 1000)))
+		x.ok(x.end(true))
+		<-time.After(2 * time.Second) // the sizes are measured again
+		req := &kmsg.AddPartitionsToTxnRequest{
+			TransactionalID: "x", ProducerID: x.ID, ProducerEpoch: x.Epoch, Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "a", Partitions: []int32{0}}},
+		}
+		for range 2 {
+			wantCode(t, "a full quota", ask[*kmsg.AddPartitionsToTxnResponse](x.leader(txn.Topic), 3, req).Topics[0].Partitions[0].ErrorCode, protocol.PolicyViolation)
+		}
+		x.ok(x.end(false))
+		c.connect(1).setQuota("user", "ottla.quota.storage.bytes", 1e6)
+		<-time.After(2 * time.Second)
+		x.add("a")
+		x.ok(x.end(true))
+		x.want(x.end(false), protocol.InvalidTxnState)
+	})
+}
+
+func TestTeamCannotTakeAllTransactionalIDs(t *testing.T) {
+	t.Parallel()
+	withAuthorizer(t, func(t *testing.T, g *guarded) {
+		for _, team := range []string{"shop.", "bank."} {
+			right := forAlice(acl.TransactionalID, acl.Write)
+			right.ResourceName, right.ResourcePatternType = team, kmsg.ACLResourcePatternTypePrefixed
+			g.admin.createACLs(right)
+		}
+		take := func(team string, n int) protocol.Code {
+			req := &kmsg.InitProducerIDRequest{
+				TransactionalID: new(fmt.Sprint(team, n, strings.Repeat("x", 30_000))), TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1,
+			}
+			defer synctest.Wait()
+			return protocol.Code(ask[*kmsg.InitProducerIDResponse](g.admin, 5, req).ErrorCode)
+		}
+		n := 0
+		for n < 1000 && take("shop.", n) == protocol.None {
+			n++
+		}
+		if shop, bank := take("shop.", n), take("bank.", 0); n < 50 || shop != protocol.CoordinatorLoadInProgress || bank != protocol.None {
+			t.Errorf("after %d ids the shop gets %v and the bank %v", n, shop, bank)
+		}
+	}, "ottla.memory.max=67108864")
+}
