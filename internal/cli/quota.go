@@ -32,6 +32,7 @@ func (a *App) quota() *cobra.Command {
   controller_mutation_rate    partitions created or deleted per second
   ottla.quota.storage.bytes   total size of the topics that the user may write to
   ottla.quota.partitions      partitions of the topics that the user may write to, create or alter
+  ottla.quota.connections     open connections of the user to each broker
   connection_creation_rate    connections per second and broker; for addresses only`,
 		Args: usageArgs(cobra.NoArgs), RunE: needCommand,
 		Example: example("ottla quota set --user alice producer_byte_rate=1MiB"),

@@ -21,7 +21,7 @@ var (
 		{Name: "ip", Label: "IP address", Hint: "for connections only"},
 		{Name: "quota", Label: "Quota", Choices: []string{
 			"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "ottla.quota.storage.bytes",
-			"ottla.quota.partitions", "connection_creation_rate",
+			"ottla.quota.partitions", "ottla.quota.connections", "connection_creation_rate",
 		}},
 		quotaValue,
 	}

@@ -74,7 +74,7 @@ func (v *view) checkQuotaSupport(op kmsg.AlterClientQuotasRequestEntryOp) error 
 	case op.Remove:
 	case op.Key == quota.StorageKey:
 		return checkOnlyOttla(v, protocol.InvalidRequest, op.Key)
-	case op.Key == quota.PartitionsKey:
+	case op.Key == quota.PartitionsKey, op.Key == quota.ConnectionsKey:
 		return v.checkPolicySupport(protocol.InvalidRequest, op.Key)
 	}
 	return nil

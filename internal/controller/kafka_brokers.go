@@ -109,7 +109,7 @@ func Extensions(img *metadata.Image) []string {
 		used[config.TopicPolicies] = true
 	}
 	for q := range img.ClientQuotas() {
-		for _, name := range []string{quota.StorageKey, quota.PartitionsKey} {
+		for _, name := range []string{quota.StorageKey, quota.PartitionsKey, quota.ConnectionsKey} {
 			if _, ok := q.Values[name]; ok {
 				used[name] = true
 			}

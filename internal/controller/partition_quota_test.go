@@ -115,6 +115,9 @@ func TestWhereTheQuotaOfPartitionsIsRefused(t *testing.T) {
 	}
 	start(t, c, 2)
 	refused("Broker 2 runs Apache Kafka or a release before 0.8.0", 2, user)
+	if c.viewOfNodes().checkQuotaSupport(kmsg.AlterClientQuotasRequestEntryOp{Key: quota.ConnectionsKey, Value: 1}) == nil {
+		t.Error("an older broker would ignore a quota of connections")
+	}
 	if code, text := limitPartitions(c, 0, user); code != protocol.None {
 		t.Errorf("the removal: %s", text)
 	}

@@ -33,12 +33,13 @@ type Manager struct {
 	mu       sync.Mutex
 	accounts map[key]*account
 	accepts  map[string]account // max.connection.creation.rate by listener; "" is the broker
+	logins   map[string]int     // open connections by user; the limits of connections bound it
 	sweepAt  time.Duration      // the earliest time for the next search for idle accounts
 }
 
 // New returns a manager without quotas. elapsed is a monotonic clock.
 func New(config func() *config.Broker, elapsed func() time.Duration) *Manager {
-	return &Manager{config: config, elapsed: elapsed, accounts: map[key]*account{}, accepts: map[string]account{}}
+	return &Manager{config: config, elapsed: elapsed, accounts: map[key]*account{}, accepts: map[string]account{}, logins: map[string]int{}}
 }
 
 // Follow takes a change of the committed metadata. One goroutine calls it.

@@ -28,6 +28,7 @@ const (
 	Mutation               // partitions created or deleted
 	Connection             // connections
 	Storage                // bytes in topics; not a rate
+	Logins                 // open connections; not a rate
 )
 
 // StorageKey is the name of the storage quota, as a client quota and as a config
@@ -35,7 +36,7 @@ const (
 const StorageKey = "ottla.quota.storage.bytes"
 
 // keys are the names of the quotas, by Kind.
-var keys = []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "connection_creation_rate", StorageKey}
+var keys = []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "connection_creation_rate", StorageKey, ConnectionsKey}
 
 // Client is who is charged. For Connection, User is the IP address.
 type Client struct{ User, ID string }
@@ -80,7 +81,7 @@ func (k key) keep(least match) key {
 // rules are the client quotas of an image. They are immutable.
 type rules struct {
 	limits map[key]float64
-	levels [Storage + 1][]level // those with a rule, in the order of precedence
+	levels [Logins + 1][]level // those with a rule, in the order of precedence
 }
 
 // newRules returns nil if there are no quotas. It skips those of a newer version.
@@ -97,7 +98,7 @@ func newRules(image *metadata.Image) *rules {
 	if len(r.limits) == 0 {
 		return nil
 	}
-	for kind := range Storage + 1 {
+	for kind := range Logins + 1 {
 		r.levels[kind] = slices.DeleteFunc(slices.Clone(precedence), func(l level) bool { return !used[key{kind: kind, level: l}] })
 	}
 	return r
@@ -179,19 +180,20 @@ func CheckEntity(entity []metadata.QuotaEntity) error {
 
 // CheckValue refuses a quota that a valid entity cannot have, with INVALID_REQUEST.
 func CheckValue(entity []metadata.QuotaEntity, name string, value float64) error {
+	counts := name == PartitionsKey || name == ConnectionsKey
 	switch kind := Kind(slices.Index(keys, name)); {
-	case name == PartitionsKey && !isUser(entity):
+	case counts && !isUser(entity):
 		return invalid("Only a user can have the quota %s. Name a user or the default user, without a client id.", name)
 	case kind < 0 && name != PartitionsKey || (kind == Connection) != (entity[0].EntityType == typeIP):
 		return invalid("Invalid configuration key %.100s", name)
 	case value <= 0 || math.IsNaN(value):
 		return invalid("Quota %s must be greater than 0", name)
-	case (kind == Connection || name == PartitionsKey) && value > math.MaxInt32:
+	case (kind == Connection || counts) && value > math.MaxInt32:
 		return invalid("Proposed value for %s is too large for an INT.", name)
 	case (kind == Request || kind == Mutation) && !math.IsInf(value, 1):
 	case value > math.MaxInt64:
 		return invalid("Proposed value for %s is too large for a LONG.", name)
-	case math.Mod(value, 1) > 1e-6, name == PartitionsKey && value < 1:
+	case math.Mod(value, 1) > 1e-6, counts && value < 1:
 		return invalid("%s cannot be a fractional value.", name)
 	}
 	return nil

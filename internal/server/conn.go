@@ -71,6 +71,7 @@ type conn struct {
 	// principal is who the client is; empty until it has logged in.
 	principal string
 	byToken   bool
+	counted   string            // the user in whose quota of connections it counts, if any
 	login     *login            // nil without SASL
 	listed    place             // guarded by listener.unauthenticated
 	loginBy   atomic.Int64      // the loginRound by which a login must end; 0: none
@@ -462,6 +463,9 @@ func (c *conn) close(reason error) {
 	c.listener.unauthenticated.remove(c)
 	if _, ok := c.nc.(tlsConn); ok {
 		c.server.tlsConns.Add(-1)
+	}
+	if c.counted != "" {
+		c.server.options.Quotas.LogOut(c.counted)
 	}
 	c.listener.limits.give(c.permit)
 	c.report(c.reason)

@@ -100,7 +100,7 @@ func (c *conn) continueLogin(r *api.Request) error {
 		return blame(saslAuthenticate, r.Header.Version, err)
 	}
 	answer, lifetime, err := c.step(decoded.(*kmsg.SASLAuthenticateRequest).SASLAuthBytes)
-	if errors.As(err, new(security.Retriable)) {
+	if errors.As(err, new(security.Retriable)) || errors.Is(err, errTooManyLogins) {
 		return c.refuseLogin(err, nil)
 	}
 	if err != nil {
@@ -139,6 +139,10 @@ func (c *conn) step(message []byte) (answer []byte, lifetime time.Duration, err 
 	case c.principal != "" && who.Principal != c.principal:
 		return nil, 0, protocol.Errorf(protocol.SaslAuthenticationFailed, "Cannot change principals during re-authentication from %s: %s",
 			strings.Replace(c.principal, ":", ".", 1), strings.Replace(who.Principal, ":", ".", 1))
+	}
+	if err := c.countLogin(*who); err != nil {
+		l.failure = err
+		return nil, 0, errTooManyLogins
 	}
 	now := c.server.options.Now()
 	l.exchange, l.expires = nil, who.Expires

@@ -1,9 +1,13 @@
 package server
 
 import (
+	"errors"
 	"net"
+	"strings"
 	"time"
 
+	"ottla/internal/acl"
+	"ottla/internal/security"
 	"ottla/internal/xsync"
 )
 
@@ -47,4 +51,28 @@ func (l *listener) throttle(accepted net.Conn, p *permit) (refused bool) {
 	}
 	xsync.Sleep(l.server.ctx, quotas.Accept(l.config.Name, l.protected || l.kind != clients))
 	return false
+}
+
+// errTooManyLogins gets no answer. Clients give up for good after a refused login, but try again after a closed connection.
+var errTooManyLogins = errors.New("a user has reached its quota of connections")
+
+// countLogin applies the user's quota of connections at its first login. A default quota spares
+// other nodes, and whoever may change quotas.
+func (c *conn) countLogin(who security.Identity) error {
+	o := &c.server.options
+	user, isUser := strings.CutPrefix(who.Principal, "User:")
+	if o.Quotas == nil || !isUser || user == "" || c.principal != "" || c.listener.kind != clients {
+		return nil
+	}
+	a, caller := o.Handler.Authorizer, acl.Caller{Principal: who.Principal, Groups: who.Groups, Host: c.peer.Addr()}
+	// Without an authorizer, any user of the brokers' listener may be a broker.
+	spared := c.listener.config.Name == o.Config.InterBrokerListener
+	if a != nil {
+		spared = a.Probe(caller, acl.ClusterAction, acl.Cluster, acl.ClusterName) || a.Probe(caller, acl.AlterConfigs, acl.Cluster, acl.ClusterName)
+	}
+	if err := o.Quotas.LogIn(user, spared); err != nil {
+		return &fault{kind: errTooManyLogins.Error(), reason: err.Error()}
+	}
+	c.counted = user
+	return nil
 }

@@ -152,6 +152,9 @@ func (c *conn) handshake() error {
 	if err != nil {
 		return c.loginFailed("TLS", err)
 	}
+	if err := c.countLogin(who); err != nil {
+		return err
+	}
 	c.loggedIn(who)
 	return nil
 }
