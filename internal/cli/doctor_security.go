@@ -52,7 +52,7 @@ func tlsAdvice(err error) string {
 	case isAlert(err):
 		return "set ssl.keystore.location to a valid certificate that the node trusts, and compare ssl.enabled.protocols"
 	}
-	return client.NoTLS
+	return client.NoTLS + ". Behind a load balancer, the listener may instead lack its header of the PROXY protocol: the node's log then says so"
 }
 
 // isAlert reports whether the server has refused the handshake. With TLS 1.3 a client

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,7 +20,15 @@ const ResourcePolicies kmsg.ConfigResourceType = 105
 // ReadPolicies returns the topic policies of a cluster. Apache Kafka and releases before 0.8.0 answer INVALID_REQUEST.
 func ReadPolicies(ctx context.Context, cl *kgo.Client) (topicrule.Policies, error) {
 	values, err := configValues(ctx, cl, ResourcePolicies, []string{""})
-	return values[""], err
+	return values[""], withoutResource(err)
+}
+
+// withoutResource leaves out the name of the resource, which is empty.
+func withoutResource(err error) error {
+	if refused, is := errors.AsType[*kerr.Error](err); is {
+		return refused
+	}
+	return err
 }
 
 // Protections returns the refusal that each protected topic would give; see topicrule.Protection. It is for plans, and

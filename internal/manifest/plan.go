@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
@@ -20,6 +21,7 @@ import (
 	"ottla/internal/client/display"
 	"ottla/internal/client/sites"
 	"ottla/internal/mirror/link"
+	"ottla/internal/xsync"
 )
 
 // Options say how to reach a cluster, and what may change there.
@@ -370,6 +372,11 @@ type refusal struct{ *client.Problem }
 
 func (r refusal) Error() string { return r.String() }
 
+func isRefusal(err error, code *kerr.Error) bool {
+	r, is := errors.AsType[refusal](err)
+	return is && r.Code == code.Message
+}
+
 func errorOf(p *client.Problem) error {
 	if p == nil {
 		return nil
@@ -393,7 +400,7 @@ func (p *Plan) Execute(ctx context.Context) error {
 		return err
 	}
 	for s := range counted(p.options, "step", p.steps) {
-		if err := s.run(ctx, false); err != nil {
+		if err := s.runWithinQuota(ctx, p.options.Timeout); err != nil {
 			if ctx.Err() != nil {
 				err = errors.New("the run was interrupted, so this change may have been made: the next run does the rest")
 			}
@@ -403,6 +410,17 @@ func (p *Plan) Execute(ctx context.Context) error {
 		s.finish()
 	}
 	return p.confirm(ctx)
+}
+
+// runWithinQuota waits for the caller's controller_mutation_rate, as Kafka's admin client does.
+func (s step) runWithinQuota(ctx context.Context, timeout time.Duration) error {
+	const pause = 250 * time.Millisecond
+	for waited := time.Duration(0); ; waited += pause {
+		err := s.run(ctx, false)
+		if !isRefusal(err, kerr.ThrottlingQuotaExceeded) || waited >= timeout || !xsync.Sleep(ctx, pause) {
+			return err
+		}
+	}
 }
 
 // confirm waits until the cluster shows the changes: brokers learn of them a little later.

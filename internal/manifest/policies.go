@@ -192,7 +192,7 @@ func (p *Plan) replaceVerdicts(refusals map[string]error) {
 					return refusal{client.NewProblem(kerr.PolicyViolation, *protocol.MessageOf(refused))}
 				}
 				err := s.run(ctx, dryRun)
-				if r, is := errors.AsType[refusal](err); dryRun && is && r.Code == kerr.PolicyViolation.Message {
+				if dryRun && isRefusal(err, kerr.PolicyViolation) {
 					return nil
 				}
 				return err

@@ -95,3 +95,13 @@ func TestProtectionStopsPruningAndTrimming(t *testing.T) {
 	r.apply(`topics: [{name: ledger, configs: {ottla.protected: false, retention.ms: unlimited}}]`)
 	r.apply(`topics: []`)
 }
+
+func TestPlanWaitsForTheMutationQuota(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, nil)
+	r.apply(`quotas: [{user: ANONYMOUS, limits: {controller_mutation_rate: 2}}]`)
+	r.apply(`topics: [{name: a, partitions: 23}, {name: b}, {name: c}]`)
+	if topics, err := readTopics(t.Context(), r.Options); len(topics) != 3 {
+		t.Error(topics, err)
+	}
+}
