@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/config"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/txn"
 )
@@ -73,7 +75,8 @@ func (h *Handler) overQuota(ctx context.Context, r *Request, partitions txn.Part
 			full[topic] = true
 		}
 		for _, topic := range slices.Sorted(maps.Keys(ask[leader])) {
-			if !full[topic] && len(known.found) < maxKnownSpace {
+			_, delays := img.Config(metadata.ResourceTopic, topic, config.DelayTarget) // its leader counts each marker
+			if !full[topic] && !delays && len(known.found) < maxKnownSpace {
 				known.found[topicAt{topic, leader}] = true
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/delay/header"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
@@ -69,6 +70,11 @@ func TestStorageQuotaCountsPendingRecords(t *testing.T) {
 		r.sendMany(record.None, 100, time.Minute)
 		r.wantSent("beside pending records", protocol.PolicyViolation)
 		r.wantSent("a cancel", protocol.None, header.Cancel, "other")
+		r.nodes[1].createInternalTopic(t.Context(), config.TransactionsTopic)
+		x := &transactor{TB: t, leader: r.leaderOf, old: true}
+		x.initialize()
+		x.add("later") // for cancels in a transaction
+		x.ok(x.end(true))
 		elapse(time.Minute)
 		r.wantSent("beside delivered records", protocol.None)
 

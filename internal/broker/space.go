@@ -2,10 +2,8 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"time"
 
-	"ottla/internal/protocol"
 	"ottla/internal/recordschema"
 	"ottla/internal/service"
 )
@@ -42,7 +40,7 @@ func (n *Node) tellFullTopics(ctx context.Context, question *service.JSON[spaceQ
 	w.Authorized = true // by the coordinator
 	var full service.JSON[[]string]
 	for topic, partition := range question.Value.Partitions {
-		if p, err := n.replicas.Partition(topic, partition); err == nil && errors.Is(n.host.Writes.Check(ctx, &w, p, nil), protocol.PolicyViolation) {
+		if p, err := n.replicas.Partition(topic, partition); err == nil && !n.host.Writes.AdmitMarker(ctx, &w, p) {
 			full.Value = append(full.Value, topic)
 		}
 	}

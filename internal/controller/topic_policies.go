@@ -12,7 +12,7 @@ import (
 // This file applies topic policies and the protection of topics to the metadata.
 
 // FeaturePolicies is registered by the brokers and controllers that enforce topic policies, the
-// protection of topics and the quota of partitions. It is never finalized.
+// protection of topics and the quotas of partitions and connections. It is never finalized.
 const FeaturePolicies = "ottla.policies"
 
 // maxPolicies is a limit because one response lists them all.
@@ -126,14 +126,14 @@ func policyWarnings(v *view) []health.Finding {
 	}
 	return []health.Finding{{
 		Code:    health.PoliciesIgnored,
-		Message: node + " runs Apache Kafka or a release before 0.8.0, which ignores topic policies, " + config.TopicProtected + " and quotas of partitions",
+		Message: node + " runs Apache Kafka or a release before 0.8.0, which ignores topic policies, " + config.TopicProtected + " and quotas of partitions and connections",
 		Remedy:  "upgrade or unregister that node, or remove those settings",
 	}}
 }
 
 func usesPolicies(img *metadata.Image) bool {
 	for q := range img.ClientQuotas() {
-		if q.Values[quota.PartitionsKey] > 0 {
+		if q.Values[quota.PartitionsKey]+q.Values[quota.ConnectionsKey] > 0 {
 			return true
 		}
 	}

@@ -205,7 +205,7 @@ var (
 		"Share groups have `ottla.share.order=key`, but a broker runs Apache Kafka or an older release, which delivers their records in any order.",
 		"Upgrade or unregister that broker, or stop the members of the groups.")
 	PoliciesIgnored = Define(OfNode, "policies_ignored",
-		"The cluster has topic policies, protected topics or quotas of partitions, but a node runs Apache Kafka or an older release, which ignores them.",
+		"The cluster has topic policies, protected topics or quotas of partitions or connections, but a node runs Apache Kafka or an older release, which ignores them.",
 		"Upgrade or unregister that node, or [remove those settings](policies.md#older-releases-and-apache-kafka).")
 	UncleanElection = Define(OfNode, "unclean_election",
 		"Within the last hour, the broker began to lead partitions that may have lost records. New records reuse the offsets of the lost records. "+

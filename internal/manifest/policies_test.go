@@ -49,7 +49,8 @@ policies:
 	r.apply(fmt.Sprintf(policies, 3) + large)
 
 	meta, err := (&kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("typo")}}}).RequestWith(t.Context(), r.Client)
-	if r.check(err); meta.Topics[0].ErrorCode != kerr.PolicyViolation.Code {
+	r.check(err)
+	if meta.Topics[0].ErrorCode != kerr.PolicyViolation.Code {
 		t.Errorf("an automatic creation gets %v", kerr.ErrorForCode(meta.Topics[0].ErrorCode))
 	}
 
@@ -62,14 +63,16 @@ policies:
 		return string(text)
 	}
 	r.contains(export(r), "max: 30 days")
-	if empty.apply(export(r)); export(empty) != export(r) {
+	empty.apply(export(r))
+	if export(empty) != export(r) {
 		t.Errorf("the copy has\n%s\ninstead of\n%s", export(empty), export(r))
 	}
 	if p := r.plan("policies: []"); len(p.Changes) != 0 || p.Unlisted != 2 {
 		t.Errorf("without pruning: %v, %d unlisted", p.Changes, p.Unlisted)
 	}
 	r.Prune = true
-	if r.apply("policies: []"); strings.Contains(export(r), "policies") {
+	r.apply("policies: []")
+	if strings.Contains(export(r), "policies") {
 		t.Error(export(r))
 	}
 }

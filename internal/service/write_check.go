@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"errors"
 	"iter"
 
 	"ottla/internal/acl"
@@ -138,6 +139,15 @@ func (c *WriteCheck) exempt(refusal error, applies checks, p *replica.Partition,
 		return protocol.Errorf(protocol.KafkaStorageError, "A storage quota is reached, and far more cancels have passed it than records were pending: send this one again later.")
 	}
 	return nil
+}
+
+// markerBytes is about the size of a transaction's marker.
+const markerBytes = 80
+
+// AdmitMarker tells whether the storage quotas let a writer add a partition to a transaction. Beyond a
+// quota, the marker in a delay topic counts as a cancel, because the transaction may have only those.
+func (c *WriteCheck) AdmitMarker(ctx context.Context, w *Writer, p *replica.Partition) bool {
+	return !errors.Is(c.Check(ctx, w, p, nil), protocol.PolicyViolation) || p.Delay().Target != "" && c.AdmitWithdrawal(p, markerBytes)
 }
 
 func (c *WriteCheck) allows(w *Writer, op acl.Operation, topic string) bool {
