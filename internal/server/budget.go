@@ -17,6 +17,9 @@ import "sync"
 //     is at most one request. This also serves a request larger than the
 //     capacity.
 //  4. watch disconnects a favored client that does not send.
+//  5. One user's slow clients can hold the whole capacity for a minute. So there is a reserve
+//     on top of it, from which a user who holds little takes instead of waiting. It is
+//     counted apart, so it delays no waiter.
 //
 // Rejected: taking the whole length before the body is read, as Kafka's memory
 // pool does. A few clients that announce 100 MiB and send nothing would then
@@ -30,27 +33,44 @@ type budget struct {
 	blocked int64 // the part of used that waiters hold
 	waiters []*share
 	favored *share
+	// reserved is what is taken from the reserve. byUser has what each user holds of both parts.
+	reserved int64
+	byUser   map[string]int64
 }
+
+// The reserve is capacity/reservePart. A user takes from it while it holds at most capacity/userPart.
+const (
+	reservePart = 2
+	userPart    = 4
+)
 
 // share is the part of the budget that one connection has. Only the goroutine of
 // that connection may use it.
 type share struct {
 	budget *budget
-	held   int64
+	// user is empty for a share that has no reserve. It changes only while the share holds nothing.
+	user           string
+	held, reserved int64
 	// While waiting: the requested bytes, and the channel that reports the grant.
 	want    int64
 	granted chan struct{}
 }
 
-func newBudget(capacity int64) *budget { return &budget{capacity: capacity} }
+func newBudget(capacity int64) *budget {
+	return &budget{capacity: capacity, byUser: map[string]int64{}}
+}
 
 // take waits for n bytes. It returns false if giveUp is closed first.
 func (s *share) take(n int64, giveUp <-chan struct{}) bool {
 	b := s.budget
 	b.mu.Lock()
 	if len(b.waiters) == 0 && b.used+n <= b.capacity {
-		b.used += n
-		s.held += n
+		b.add(s, n, 0)
+		b.mu.Unlock()
+		return true
+	}
+	if b.reserveFits(s, n) {
+		b.add(s, 0, n)
 		b.mu.Unlock()
 		return true
 	}
@@ -89,9 +109,26 @@ func (s *share) takeWithin(limit, n int64) bool {
 	if len(b.waiters) > 0 || b.used+n > limit {
 		return false
 	}
-	b.used += n
-	s.held += n
+	b.add(s, n, 0)
 	return true
+}
+
+// add changes what a share holds of the capacity and of the reserve.
+func (b *budget) add(s *share, held, reserved int64) {
+	b.used, s.held = b.used+held, s.held+held
+	b.reserved, s.reserved = b.reserved+reserved, s.reserved+reserved
+	if s.user == "" {
+		return
+	}
+	if sum := b.byUser[s.user] + held + reserved; sum > 0 {
+		b.byUser[s.user] = sum
+	} else {
+		delete(b.byUser, s.user)
+	}
+}
+
+func (b *budget) reserveFits(s *share, n int64) bool {
+	return s.user != "" && b.reserved+n <= b.capacity/reservePart && b.byUser[s.user]+n <= b.capacity/userPart
 }
 
 // give returns n bytes.
@@ -102,8 +139,14 @@ func (s *share) give(n int64) {
 	b := s.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.used -= n
-	s.held -= n
+	reserved := min(n, s.reserved)
+	b.add(s, reserved-n, -reserved)
+	for i := 0; reserved > 0 && i < len(b.waiters); i++ {
+		if w := b.waiters[i]; b.reserveFits(w, w.want) {
+			b.serve(w, 0, w.want)
+			i--
+		}
+	}
 	if s.held == 0 && b.favored == s {
 		b.favored = nil
 	}
@@ -130,12 +173,16 @@ func (b *budget) grant() {
 			}
 			next = b.favored // it also waits and holds memory
 		}
-		b.forget(next)
-		b.used += next.want
-		next.held += next.want
-		close(next.granted)
-		next.granted = nil
+		b.serve(next, next.want, 0)
 	}
+}
+
+// serve ends the wait of a share.
+func (b *budget) serve(s *share, held, reserved int64) {
+	b.forget(s)
+	b.add(s, held, reserved)
+	close(s.granted)
+	s.granted = nil
 }
 
 // forget removes a waiter from the queue, if it is in it.

@@ -61,7 +61,7 @@ func (s *Server) each(amount int64, counts func(*conn) bool) func(context.Contex
 func (s *Server) use(b *budget) budgets.Use {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return budgets.Use{Used: b.used, Limit: b.capacity, Users: s.addresses(func(c *conn) int64 {
+	return budgets.Use{Used: b.used + b.reserved, Limit: b.capacity, Users: s.addresses(func(c *conn) int64 {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		switch b {

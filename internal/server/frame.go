@@ -93,6 +93,9 @@ func (c *conn) readFrame() error {
 		return err
 	}
 	c.frame = frame{endpoint: endpoint}
+	if c.principal != api.Anonymous {
+		c.share.user = c.principal
+	}
 	if 4+int(size) <= inputSize {
 		return c.readSmall(int(size))
 	}

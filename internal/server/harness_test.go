@@ -125,7 +125,7 @@ func (x *test) stop() {
 		x.Errorf("%d connections are left", n)
 	}
 	for _, b := range []*budget{x.server.budget, x.server.leaving} {
-		if b.used != 0 || b.blocked != 0 || len(b.waiters) != 0 || b.favored != nil {
+		if b.used != 0 || b.reserved != 0 || len(b.byUser) != 0 || b.blocked != 0 || len(b.waiters) != 0 || b.favored != nil {
 			x.Errorf("a budget is not given back: %+v", b)
 		}
 	}
