@@ -48,7 +48,7 @@ func CheckProtected(before, after *Topic, inherited func(name string) (string, b
 		case !IsProtected(after.Configs):
 			return Protection(before.Name, name+" cannot change together with "+config.TopicProtected)
 		case decides && knownTo && !config.DeletesRecords(name, keepsAll, to):
-		case decides && !(knownFrom && knownTo):
+		case decides && (!knownFrom || !knownTo):
 			return Protection(before.Name, name+" cannot change to or from a default that only the brokers know, because the topic might keep less")
 		case config.DeletesRecords(name, from, to), name == config.DelayTarget && from == "":
 			return Protection(before.Name, name+" cannot change from "+show(name, from)+" to "+show(name, to)+", by which the topic may keep less")
