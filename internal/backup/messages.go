@@ -31,9 +31,6 @@ const (
 	kindLost
 )
 
-// unknownRequest is part of the answer of an earlier release.
-const unknownRequest = "does not know the backup request"
-
 // Route is that of the requests between brokers. Its connections must allow for PackTimeout.
 var Route = service.Route{Key: protocol.BackupRequest}
 
@@ -56,7 +53,7 @@ func (s *Service) serve(ctx context.Context, body []byte) ([]byte, error) {
 	case kindLost:
 		return s.serveLost(r)
 	default:
-		return nil, fmt.Errorf("this Ottla %s %d; upgrade it", unknownRequest, kind)
+		return nil, fmt.Errorf("this Ottla does not know the backup request %d; upgrade it", kind)
 	}
 }
 
