@@ -66,7 +66,7 @@ func (s *Service) do(ctx context.Context, c *link.Command, r *link.Result) error
 	m, command := s.mirror(c.Name), commands[c.Action]
 	switch {
 	case command == nil:
-		return fmt.Errorf("broker %d does not know the command %.40q: use the same release for both", s.host.NodeID, c.Action)
+		return link.ReleaseError(fmt.Sprintf("broker %d does not know the command %.40q: use the same release for both", s.host.NodeID, c.Action))
 	case m == nil:
 		return errNoMirror
 	}

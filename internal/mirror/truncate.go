@@ -18,6 +18,8 @@ import (
 // truncationPoll is the pause between two looks at the leaders of truncated partitions.
 const truncationPoll = 20 * time.Millisecond
 
+const errEarlierController = link.ReleaseError("the controller runs an earlier release, which cannot truncate a log: upgrade it first")
+
 // truncate gives up the ends of topics that are held or paused at a cut, which the command's sender has saved.
 //
 //  1. Each partition with more gets a metadata.Truncation, which its replicas follow.
@@ -46,7 +48,7 @@ func (v view) checkRelease() error {
 	brokers := slices.Collect(v.img.Brokers())
 	for _, b := range brokers {
 		if len(brokers) > 1 && !controller.KnowsTruncation(b) {
-			return fmt.Errorf("broker %d runs Ottla 0.4.0 or earlier, or Apache Kafka: upgrade it first", b.ID)
+			return link.ReleaseError(fmt.Sprintf("broker %d runs Ottla 0.4.0 or earlier, or Apache Kafka: upgrade it first", b.ID))
 		}
 	}
 	return nil
@@ -73,7 +75,7 @@ func (m *mirror) truncateLogs(ctx context.Context, v view, all map[string]link.T
 			return err
 		}
 		if len(change.Topics) > 0 && !next.hasTruncated(v, change.Topics[0]) {
-			return errors.New("the controller runs an earlier release, which cannot truncate a log: upgrade it first")
+			return errEarlierController
 		}
 		v = next
 	}

@@ -21,10 +21,8 @@ import (
 // Release 0.4.0 cannot cut off a tail, and its mirror gives a deleted topic the settings of the
 // other side. So there a Reversal deletes the topic, creates it again and holds it.
 
-// lacksTruncation reads the text, because the answer to a command has no code. No passing error may delete a topic.
-func lacksTruncation(err error) bool {
-	return err != nil && (strings.Contains(err.Error(), "does not know the command") || strings.Contains(err.Error(), "upgrade it first"))
-}
+// lacksTruncation is false for each error that can pass, because none of those may delete a topic.
+func lacksTruncation(err error) bool { return errors.As(err, new(link.ReleaseError)) }
 
 // mustRecreate tells whether a broker of the old side cannot truncate.
 func (r *Reversal) mustRecreate(ctx context.Context) bool {
