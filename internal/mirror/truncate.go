@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,20 +27,22 @@ const errEarlierController = link.ReleaseError("the controller runs an earlier r
 //  2. It waits for the leaders.
 //  3. Groups that have passed the cuts are set back, or they would skip the records that come there.
 func (m *mirror) truncate(ctx context.Context, v view, c *link.Command, r *link.Result) error {
-	if err := v.checkRelease(); err != nil {
+	if err := cmp.Or(v.checkRelease(), v.checkStopped(c.Truncations)); err != nil {
 		return err
 	}
-	r.Topics = slices.Sorted(maps.Keys(c.Truncations))
-	for _, name := range r.Topics {
+	err := m.truncateLogs(ctx, v, c.Truncations)
+	r.Topics, r.Done = slices.Sorted(maps.Keys(c.Truncations)), err == nil
+	return err
+}
+
+// checkStopped refuses topics that may have got records since they were saved.
+func (v view) checkStopped(all map[string]link.Truncation) error {
+	for _, name := range slices.Sorted(maps.Keys(all)) {
 		stopped := v.phase(name) == config.Held || v.phase(name) == config.Paused && v.CutMs != 0
-		if !stopped || len(c.Truncations[name].Cuts) != v.topic(name).NumPartitions() {
+		if !stopped || len(all[name].Cuts) != v.topic(name).NumPartitions() {
 			return fmt.Errorf("topic %s has changed meanwhile: repeat the command", name)
 		}
 	}
-	if err := m.truncateLogs(ctx, v, c.Truncations); err != nil {
-		return err
-	}
-	r.Done = true
 	return nil
 }
 

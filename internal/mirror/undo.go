@@ -65,9 +65,14 @@ func (m *mirror) planUndo(ctx context.Context, v view, src *source, c *link.Comm
 	if here.Unknown != "" {
 		return change, errors.New("it is not known whether this cluster has taken records: " + here.Unknown)
 	}
+	r.Own = here.Own
+	return m.chooseUndone(v, c, logs, m.gather(ctx, v, chosen(v, c, config.Mirroring), false), r), nil
+}
+
+// chooseUndone decides which topics are held, and which of those are deleted. It needs r.Own.
+func (m *mirror) chooseUndone(v view, c *link.Command, logs *sourceLogs, status *link.Status, r *link.Result) (change controller.MirrorChange) {
 	obstacles, notices := map[string]string{}, map[string]string{}
 	r.Topics, change.Notes = v.undoing(), map[string]string{}
-	status := m.gather(ctx, v, chosen(v, c, config.Mirroring), false)
 	for _, name := range chosen(v, c, link.Promoted, config.Mirroring) {
 		const stays = "it stays writable here, because the source has no topic that it can follow"
 		switch why := logs.unpaired(v, name); {
@@ -85,14 +90,14 @@ func (m *mirror) planUndo(ctx context.Context, v view, src *source, c *link.Comm
 			obstacles[name] = stays
 		case why != "":
 			notices[name] = stays
-		case here.Own[name] > 0 && !c.SaveRecords:
-			obstacles[name] = fmt.Sprintf("it has taken offsets here that the source lacks (%d in all)", here.Own[name])
+		case r.Own[name] > 0 && !c.SaveRecords:
+			obstacles[name] = fmt.Sprintf("it has taken offsets here that the source lacks (%d in all)", r.Own[name])
 		default:
 			r.Topics, change.Topics = append(r.Topics, name), append(change.Topics, m.holdAgain(v, name, false))
 		}
 	}
-	r.Own, r.Obstacles, r.Notices = here.Own, link.Lines("topic", obstacles), link.Lines("topic", notices)
-	return change, nil
+	r.Obstacles, r.Notices = link.Lines("topic", obstacles), link.Lines("topic", notices)
+	return change
 }
 
 func needsNewCopy(t *link.Topic) bool {

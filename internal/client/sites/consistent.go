@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client"
 	"ottla/internal/mirror/link"
@@ -53,7 +54,7 @@ func (f *ConsistentFailover) Run(ctx context.Context) (*Promotion, error) {
 }
 
 // plan returns the topics that have more than the cut.
-func (x saver) plan(ctx context.Context, truncations map[string]link.Truncation) (saved []*SavedTopic, _ error) {
+func (x saver) plan(ctx context.Context, truncations map[string]link.Truncation) ([]*SavedTopic, error) {
 	if len(truncations) == 0 {
 		return nil, nil
 	}
@@ -63,9 +64,13 @@ func (x saver) plan(ctx context.Context, truncations map[string]link.Truncation)
 	if err := cmp.Or(errMeta, errEnds, ends.Error()); err != nil {
 		return nil, fmt.Errorf("the ends of the topics are not known: %w", err)
 	}
-	for i := range meta.Topics {
-		t := truncations[client.Deref(meta.Topics[i].Topic)]
-		s := newSavedTopic(&meta.Topics[i], t.Cuts)
+	return toSave(meta.Topics, ends, truncations)
+}
+
+func toSave(topics []kmsg.MetadataResponseTopic, ends kadm.ListedOffsets, truncations map[string]link.Truncation) (saved []*SavedTopic, _ error) {
+	for i := range topics {
+		t := truncations[client.Deref(topics[i].Topic)]
+		s := newSavedTopic(&topics[i], t.Cuts)
 		s.As, s.starts = s.name(cmp.Or(t.SourceID, s.id)), t.SaveBefore
 		for partition, cut := range s.cuts {
 			end, listed := ends[s.Topic][int32(partition)]
@@ -109,12 +114,14 @@ func (x saver) saveDecided(ctx context.Context, s *SavedTopic) error {
 	if err != nil {
 		return err
 	}
-	committed := func(r *kgo.Record) bool {
-		ends := markers[producerIn{r.Partition, r.ProducerID}]
-		i, _ := slices.BinarySearchFunc(ends, r.Offset, func(m marker, offset int64) int { return cmp.Compare(m.offset, offset) })
-		return i < len(ends) && ends[i].commit
-	}
-	return x.copy(ctx, s, false, func(r *kgo.Record) bool { return s.beyond(r) && (!r.Attrs.IsTransactional() || committed(r)) })
+	return x.copy(ctx, s, false, func(r *kgo.Record) bool { return s.beyond(r) && (!r.Attrs.IsTransactional() || committed(markers, r)) })
+}
+
+// committed tells whether the next marker of a record's producer is a commit.
+func committed(markers map[producerIn][]marker, r *kgo.Record) bool {
+	ends := markers[producerIn{r.Partition, r.ProducerID}]
+	i, _ := slices.BinarySearchFunc(ends, r.Offset, func(m marker, offset int64) int { return cmp.Compare(m.offset, offset) })
+	return i < len(ends) && ends[i].commit
 }
 
 // maxMarkers limits the memory of readMarkers.

@@ -36,18 +36,32 @@ type tail struct {
 	ends map[int32]kadm.ListedOffset
 }
 
+// newTail saves all of a topic that is not the one which the new side has copied.
+func newTail(here *kmsg.MetadataResponseTopic, promoted *link.Topic) *tail {
+	if client.FormatID(here.TopicID) != promoted.SourceID {
+		return &tail{SavedTopic: newSavedTopic(here, nil), replaced: true}
+	}
+	return &tail{SavedTopic: newSavedTopic(here, promoted.Cuts)}
+}
+
+func (t *tail) truncation() link.Truncation {
+	return link.Truncation{Cuts: t.cuts, Compacted: t.compacted && t.Offsets > 0, Anew: t.anew}
+}
+
 func (t *tail) hasRecords() bool { return t.Offsets > 0 || len(t.starts) > 0 }
 
 func (t *tail) changes() bool { return t.Offsets > 0 || t.replaced || t.anew }
 
 // cutOff plans the step, and takes it unless it is a dry run. With recreate it truncates nothing.
 func (r *Reversal) cutOff(ctx context.Context, forward *link.Status, hold link.Command, recreate bool, out *Reversed) error {
-	held, err := r.heldTopics(ctx, forward, hold.Topics)
-	if err != nil {
+	back, errOld := DescribeMirror(ctx, r.Old, r.Name)
+	exist, errNew := topicIDs(ctx, r.New)
+	if err := cmp.Or(errOld, errNew); err != nil {
 		return err
 	}
+	held := r.heldTopics(forward, cmp.Or(back, new(link.Status)), exist, hold.Topics)
 	var tails []*tail
-	err = r.patiently(ctx, out, func() (result *link.Result, err error) {
+	err := r.patiently(ctx, out, func() (result *link.Result, err error) {
 		result = &link.Result{Obstacles: []string{}}
 		tails, err = r.planTails(ctx, held, recreate, result)
 		return result, err
@@ -76,18 +90,10 @@ func (r *Reversal) cutOff(ctx context.Context, forward *link.Status, hold link.C
 }
 
 // heldTopics returns the new side's state of the topics that may have a tail. One that is no copy has only its name.
-func (r *Reversal) heldTopics(ctx context.Context, forward *link.Status, names []string) (topics []*link.Topic, _ error) {
-	back, err := DescribeMirror(ctx, r.Old, r.Name)
-	if err != nil {
-		return nil, err
-	}
-	exist, err := topicIDs(ctx, r.New)
+// exist has the ids of the new side's topics.
+func (r *Reversal) heldTopics(forward, back *link.Status, exist map[string]string, names []string) (topics []*link.Topic) {
 	for _, name := range names {
-		var here *link.Topic
-		if back != nil {
-			here = back.Topic(name)
-		}
-		switch t := forward.Topic(name); {
+		switch here, t := back.Topic(name), forward.Topic(name); {
 		case here == nil && !r.DryRun, here != nil && here.State != config.Held:
 		case t == nil || t.State == link.Promoted && t.ID != exist[name]:
 			topics = append(topics, &link.Topic{Name: name})
@@ -95,7 +101,7 @@ func (r *Reversal) heldTopics(ctx context.Context, forward *link.Status, names [
 			topics = append(topics, t)
 		}
 	}
-	return topics, err
+	return topics
 }
 
 // sides is what planTails has asked both clusters.
@@ -141,10 +147,8 @@ func (r *Reversal) planTails(ctx context.Context, held []*link.Topic, recreate b
 	}
 	for i := range meta.Topics {
 		here := &meta.Topics[i]
-		if t := promoted[client.Deref(here.Topic)]; t != nil && client.FormatID(here.TopicID) == t.SourceID {
-			tails, names = append(tails, &tail{SavedTopic: newSavedTopic(here, t.Cuts)}), append(names, t.Name)
-		} else if t != nil {
-			tails, names = append(tails, &tail{SavedTopic: newSavedTopic(here, nil), replaced: true}), append(names, t.Name)
+		if t := promoted[client.Deref(here.Topic)]; t != nil {
+			tails, names = append(tails, newTail(here, t)), append(names, t.Name)
 		}
 	}
 	if len(tails) == 0 {
@@ -236,7 +240,7 @@ func (r *Reversal) giveUp(ctx context.Context, tails []*tail, hold link.Command,
 		if t.replaced {
 			replaced = append(replaced, t)
 		} else {
-			truncate.Truncations[t.Topic] = link.Truncation{Cuts: t.cuts, Compacted: t.compacted && t.Offsets > 0, Anew: t.anew}
+			truncate.Truncations[t.Topic] = t.truncation()
 		}
 	}
 	if err := r.carrySchemas(ctx, tails, out); err != nil {
@@ -290,9 +294,7 @@ func (r *Reversal) saveTail(ctx context.Context, t *tail) error {
 const firstCompared = 64
 
 // compareSides moves each cut down to the first record that the new side lacks: the old side may
-// have lost records after they were copied, and taken others. Where the new side cannot compare,
-// the cut stays. The mirror back then compares, and stops at a difference. That is too late for a
-// topic that is deleted, so in doubt all of it is saved.
+// have lost records after they were copied, and taken others.
 func (r *Reversal) compareSides(ctx context.Context, t *tail) error {
 	meta, err := client.MetadataOf(ctx, r.New, []string{t.Topic})
 	if err != nil || len(meta.Topics) != 1 {
@@ -302,19 +304,24 @@ func (r *Reversal) compareSides(ctx context.Context, t *tail) error {
 		if int(p.Partition) >= len(t.cuts) {
 			return nil
 		}
-		cut := &t.cuts[p.Partition]
-		for back, end := int64(firstCompared), min(cut.Offset, t.ends[p.Partition].Offset); end > 0; back *= 16 {
+		for back, end := int64(firstCompared), min(t.cuts[p.Partition].Offset, t.ends[p.Partition].Offset); end > 0; back *= 16 {
 			v := &VerifiedPartition{Topic: t.Topic, Partition: p.Partition, Verified: link.Verified{Next: max(0, end-back)}}
 			v.run(ctx, r.New, p.Leader, r.Name)
-			if v.Difference != "" {
-				cut.Offset = min(cut.Offset, v.DiffersAt)
-			} else if v.Error != "" && t.replaced {
-				cut.Offset = 0
-			}
+			t.lowerCut(v)
 			if v.Records > 0 || v.Error != "" || back >= end {
 				break
 			}
 		}
 		return nil
 	})
+}
+
+// lowerCut leaves the cut where the new side cannot compare. The mirror back then compares, and stops at
+// a difference. That is too late for a topic that is deleted, so in doubt all of it is saved.
+func (t *tail) lowerCut(v *VerifiedPartition) {
+	if cut := &t.cuts[v.Partition]; v.Difference != "" {
+		cut.Offset = min(cut.Offset, v.DiffersAt)
+	} else if v.Error != "" && t.replaced {
+		cut.Offset = 0
+	}
 }
