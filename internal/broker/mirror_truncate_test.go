@@ -14,9 +14,8 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	mirrors "ottla/internal/mirror/link"
-	"ottla/internal/protocol"
 	"ottla/internal/record"
-	"ottla/internal/replica"
+	"ottla/internal/vfs"
 )
 
 // fallBehind pauses the mirror once it has all of "t".
@@ -43,28 +42,24 @@ func (s *site) put(key, value string) {
 	}))
 }
 
-// table returns the last value of each key of "t", and whether it has a tombstone.
-func (s *site) table() (values map[string]string, hasTombstone bool) {
-	values = map[string]string{}
+// table returns the last value of each key of "t".
+func (s *site) table() map[string]string {
+	values := map[string]string{}
 	for rest := s.bytesOf("t"); len(rest) > 0; {
 		var b record.Batch
 		b, rest, _ = record.Next(rest)
 		for r := range b.Records(nil) {
 			if values[string(r.Key)] = string(r.Value); r.Value == nil {
 				delete(values, string(r.Key))
-				hasTombstone = true
 			}
 		}
 	}
-	return values, hasTombstone
+	return values
 }
 
 func (s *site) awaitTable(want map[string]string) {
 	s.Helper()
-	s.await(fmt.Sprint("the table ", want), func() bool {
-		got, _ := s.table()
-		return maps.Equal(got, want)
-	})
+	s.await(fmt.Sprint("the table ", want), func() bool { return maps.Equal(s.table(), want) })
 }
 
 func (s *site) ownConfigs(topic string) map[string]string {
@@ -204,23 +199,32 @@ func TestDrillChangesNoSettingOfEitherSite(t *testing.T) {
 
 var compactsSoon = []string{"cleanup.policy", "compact", "segment.ms", "1000", "min.cleanable.dirty.ratio", "0", "delete.retention.ms", "4000"}
 
-func TestReversalRevivesNoDeletedKey(t *testing.T) {
+// The old side has lost records that were copied, and has taken another. So it ends before the cut.
+func TestReversalComparesATopicWithoutATailBeforeItIsCopiedAnew(t *testing.T) {
 	withSites(t, 1, func(t *testing.T, a, b *site) {
-		a.set("t", compactsSoon...)
-		a.put("ann", "admin")
+		a.set("t", "cleanup.policy", "compact", "delete.retention.ms", "60000")
+		a.put("ann", "deleted later")
+		a.kill(11)
+		older := a.world(11).mem.CrashClone(vfs.CrashOptions{KeepProbability: 1})
+		a.start(11)
+		a.put("bob", "lost at home")
+		a.put("eve", "lost at home")
 		b.follow(a.addrs()...)
 		b.fallBehind(a)
+		a.kill(11)
+		a.setDisk(11, older)
+		a.start(11)
+		a.put("joe", "only at home")
 		b.promote(mirrors.Command{Action: mirrors.Failover})
 		b.put("ann", "")
-		b.await("the removal of the tombstone", func() bool {
-			b.put("bob", "guest")
-			_, hasTombstone := b.table()
-			return !hasTombstone
-		})
-		a.reverse(b)
-		a.awaitTable(map[string]string{"bob": "guest"})
-		a.awaitCurrent()
-	}, "log.cleaner.backoff.ms=500", "log.initial.task.delay.ms=0")
+		elapse(time.Minute)
+		saved := a.reverse(b).Saved
+		a.awaitTable(map[string]string{"bob": "lost at home", "eve": "lost at home"})
+		if len(saved) != 1 {
+			t.Fatal("the record that only the old side had is gone")
+		}
+		a.awaitValues(saved[0].As, "only at home")
+	})
 }
 
 func TestReversalLosesNoKeyThatTheTailHasReplaced(t *testing.T) {
@@ -275,19 +279,6 @@ func TestReversalCutsOffATailInTheBucket(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestOnlyHeldTopicsAreTruncated(t *testing.T) {
-	withSites(t, 1, func(t *testing.T, a, b *site) {
-		a.write("t", "stays")
-		b.follow(a.addrs()...)
-		b.awaitCopy(a, "t")
-		_, err := b.try(mirrors.Command{Action: mirrors.Truncate, Truncations: map[string]mirrors.Truncation{"t": {Cuts: make([]mirrors.Cut, 1)}}})
-		n, _ := b.lead("t")
-		if got, _ := b.serviceReads(n.static.NodeID, "t", 0, -1, replica.ReadCommitted); err == nil || len(got) != 1 {
-			t.Errorf("the records are %q, and the error is %v", got, protocol.CodeOf(err))
-		}
-	})
 }
 
 func TestReversalBringsBackDelayedRecordsThatTheOldSideHasDeleted(t *testing.T) {

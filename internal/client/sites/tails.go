@@ -32,8 +32,8 @@ type tail struct {
 	own *client.NewTopics
 	// The others are those of link.Truncation.
 	compacted, anew bool
-	// ends are those of the partitions.
-	ends map[int32]kadm.ListedOffset
+	// logStarts and ends are those of the partitions.
+	logStarts, ends map[int32]kadm.ListedOffset
 }
 
 // newTail saves all of a topic that is not the one which the new side has copied.
@@ -46,6 +46,13 @@ func newTail(here *kmsg.MetadataResponseTopic, promoted *link.Topic) *tail {
 
 func (t *tail) truncation() link.Truncation {
 	return link.Truncation{Cuts: t.cuts, Compacted: t.compacted && t.Offsets > 0, Anew: t.anew}
+}
+
+func (t *tail) beyondCuts() (offsets int64) {
+	for partition, end := range t.ends {
+		offsets += max(0, end.Offset-max(t.cuts[partition].Offset, t.logStarts[partition].Offset))
+	}
+	return offsets
 }
 
 func (t *tail) hasRecords() bool { return t.Offsets > 0 || len(t.starts) > 0 }
@@ -180,11 +187,11 @@ func (r *Reversal) planTails(ctx context.Context, held []*link.Topic, recreate b
 
 // plan decides what the topic gives up, and says why if that is all. Otherwise it names different log starts.
 func (t *tail) plan(s *sides, promotion *link.Promotion, recreate bool) (notice string) {
-	t.ends = s.ends[t.Topic]
+	t.logStarts, t.ends = s.starts[t.Topic], s.ends[t.Topic]
+	t.Offsets = t.beyondCuts()
 	written, trimmed, keeps := false, false, false
-	for partition, end := range t.ends {
+	for partition := range t.ends {
 		cut := t.cuts[partition].Offset
-		t.Offsets += max(0, end.Offset-max(cut, s.starts[t.Topic][partition].Offset))
 		written = written || s.newEnds[t.Topic][partition].Offset > cut
 		keeps = keeps || s.starts[t.Topic][partition].Offset < min(cut, s.newStarts[t.Topic][partition].Offset)
 		trimmed = trimmed || s.starts[t.Topic][partition].Offset > s.newStarts[t.Topic][partition].Offset
@@ -234,7 +241,7 @@ func (r *Reversal) giveUp(ctx context.Context, tails []*tail, hold link.Command,
 	truncate := link.Command{Action: link.Truncate, Name: r.Name, Truncations: map[string]link.Truncation{}}
 	var replaced []*tail
 	for _, t := range tails {
-		if err := r.saveTail(ctx, t); err != nil {
+		if err := r.saveTail(ctx, t, out); err != nil {
 			return fmt.Errorf("topic %s is not saved, and stays: %w", t.Topic, err)
 		}
 		if t.replaced {
@@ -280,12 +287,19 @@ func truncateAll(ctx context.Context, cl *kgo.Client, c link.Command) error {
 	return nil
 }
 
-func (r *Reversal) saveTail(ctx context.Context, t *tail) error {
-	if !t.hasRecords() {
+// saveTail also compares a topic without a tail if it loses all its records: those before the cuts may differ.
+func (r *Reversal) saveTail(ctx context.Context, t *tail, out *Reversed) error {
+	if !t.changes() {
 		return nil
 	}
 	if err := r.compareSides(ctx, t); err != nil {
 		return err
+	}
+	if !t.hasRecords() {
+		if t.Offsets = t.beyondCuts(); t.Offsets == 0 {
+			return nil
+		}
+		out.Saved = append(out.Saved, t.SavedTopic)
 	}
 	return saver{r.Old, r.ConnectOld, r.Timeout}.save(ctx, t.SavedTopic)
 }
@@ -317,11 +331,11 @@ func (r *Reversal) compareSides(ctx context.Context, t *tail) error {
 }
 
 // lowerCut leaves the cut where the new side cannot compare. The mirror back then compares, and stops at
-// a difference. That is too late for a topic that is deleted, so in doubt all of it is saved.
+// a difference. That is too late for a topic that is deleted or copied anew, so in doubt all of it is saved.
 func (t *tail) lowerCut(v *VerifiedPartition) {
 	if cut := &t.cuts[v.Partition]; v.Difference != "" {
 		cut.Offset = min(cut.Offset, v.DiffersAt)
-	} else if v.Error != "" && t.replaced {
+	} else if v.Error != "" && (t.replaced || t.anew) {
 		cut.Offset = 0
 	}
 }
