@@ -73,6 +73,11 @@ func (m *mirror) planUndo(ctx context.Context, v view, src *source, c *link.Comm
 func (m *mirror) chooseUndone(v view, c *link.Command, logs *sourceLogs, status *link.Status, r *link.Result) (change controller.MirrorChange) {
 	obstacles, notices := map[string]string{}, map[string]string{}
 	r.Topics, change.Notes = v.undoing(), map[string]string{}
+	for _, name := range r.Topics { // these may give up all their records, and count on a new copy
+		if n := v.notes[name]; !n.Replaced && (n.delays() || v.compacts(name)) && logs.unpaired(v, name) != "" {
+			obstacles[name] = "the source has deleted it or hides it since the undo began, so this may be its only copy. Open the topics with 'ottla mirror failover', and repeat the command"
+		}
+	}
 	for _, name := range chosen(v, c, link.Promoted, config.Mirroring) {
 		const stays = "it stays writable here, because the source has no topic that it can follow"
 		switch why := logs.unpaired(v, name); {
