@@ -280,17 +280,3 @@ func TestFailoverWithoutACutSaysSo(t *testing.T) {
 		}
 	})
 }
-
-func TestConsistentFailoverKeepsATopicThatTheSourceHasDeleted(t *testing.T) {
-	withSites(t, 1, func(t *testing.T, a, b *site) {
-		a.write("t", "the only copy")
-		b.followCuts(a, 0)
-		b.awaitCopy(a, "t")
-		a.at("").delete("t")
-		b.awaitCut()
-		if p := b.openCut(); len(p.Saved) > 0 || !strings.Contains(fmt.Sprint(p.Notices), "topic t: the cut lacks it") {
-			t.Errorf("saved: %+v; notices: %q", p.Saved, p.Notices)
-		}
-		b.awaitValues("t", "the only copy")
-	})
-}

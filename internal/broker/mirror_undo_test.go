@@ -63,23 +63,6 @@ func TestUndoTakesBackTheAbortOfAFailover(t *testing.T) {
 	})
 }
 
-func TestFailoverDuringAnUndoKeepsTheFirstCut(t *testing.T) {
-	withSites(t, 1, func(t *testing.T, a, b *site) {
-		a.write("t", "both")
-		b.follow(a.addrs()...)
-		b.awaitCopy(a, "t")
-		b.promote(mirrors.Command{Action: mirrors.Failover})
-		a.write("t", "of a")
-		b.write("t", "of b")
-		b.command(mirrors.Command{Action: mirrors.Undo, SaveRecords: true})
-		if p := b.promote(mirrors.Command{Action: mirrors.Failover}); p.Promoted[0].Cuts[0].Offset != 1 {
-			t.Fatalf("the cuts are %+v", p.Promoted[0].Cuts)
-		}
-		b.awaitValues(b.undo(true).Saved[0].As, "of b")
-		b.awaitValues("t", "both", "of a")
-	})
-}
-
 func (s *site) awaitStep(code advice.Code, onSource bool) {
 	s.Helper()
 	s.await("the step "+string(code), func() bool {

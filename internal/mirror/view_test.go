@@ -2,10 +2,12 @@ package mirror
 
 import (
 	"testing"
+	"time"
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
+	"ottla/internal/service"
 )
 
 const leaderEpoch = 3
@@ -49,4 +51,13 @@ func cutsAt(offsets ...int64) (cuts []link.Cut) {
 		cuts = append(cuts, link.Cut{Offset: offset})
 	}
 	return cuts
+}
+
+// idleMirror has only a config and a clock.
+func idleMirror(t *testing.T) *mirror {
+	c, err := config.Load(config.Sources{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &mirror{Service: &Service{host: service.Host{Router: new(service.Router), Config: func() *config.Broker { return c }, Now: time.Now}}}
 }

@@ -179,10 +179,12 @@ func (r *Reversal) changeSides(ctx context.Context, forward *link.Status, begun 
 	if err := r.patiently(ctx, out, func() (*link.Result, error) { return r.plan(ctx, forward, begun, promote) }); err != nil || len(out.Obstacles) > 0 {
 		return err
 	}
-	hold, err := r.hold(ctx, forward, out)
-	if err != nil {
+	exist, errNew := topicIDs(ctx, r.New)
+	old, errOld := topicIDs(ctx, r.Old)
+	if err := cmp.Or(errNew, errOld); err != nil {
 		return err
 	}
+	hold := r.hold(ctx, forward, old, exist, out)
 	if err := r.checkRecreation(ctx, forward, hold); err != nil {
 		return err
 	}
@@ -291,7 +293,8 @@ func (r *Reversal) reportWait(obstacles []string) {
 }
 
 // hold returns the command of step 2. The mirror back selects what the forward one did.
-func (r *Reversal) hold(ctx context.Context, forward *link.Status, out *Reversed) (link.Command, error) {
+// old and exist have the topic ids of the old side and of the new one.
+func (r *Reversal) hold(ctx context.Context, forward *link.Status, old, exist map[string]string, out *Reversed) link.Command {
 	s := forward.Settings
 	s.From, s.Exclude, s.Principals = r.From, slices.Concat(s.Exclude, r.Exclude), nil
 	s.Configs, s.Replicas = forward.Former.Configs, forward.Former.Replicas
@@ -304,8 +307,6 @@ func (r *Reversal) hold(ctx context.Context, forward *link.Status, out *Reversed
 	c := link.Command{Action: link.Hold, Name: r.Name, Settings: &s, Login: r.Login, Replace: true, DryRun: r.DryRun}
 	c.Former, c.Promotions = link.Former{Configs: forward.Configs, Replicas: forward.Replicas}, map[string]link.Promotion{}
 	c.Kept, c.StandbyACLs, c.Home, c.Reversals = forward.Sync.Kept, forward.Sync.StandbyACLs, !forward.Home, forward.Reversals+1
-	exist, errNew := topicIDs(ctx, r.New)
-	old, errOld := topicIDs(ctx, r.Old)
 	alone := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(old)) {
 		switch {
@@ -343,7 +344,7 @@ func (r *Reversal) hold(ctx context.Context, forward *link.Status, out *Reversed
 			s.Exclude = append(s.Exclude, name) // it was deleted on the new side, and stays as it is on the old one
 		}
 	}
-	return c, cmp.Or(errNew, errOld)
+	return c
 }
 
 // topicIDs asks anew each time: an outdated id would make a topic look like another.

@@ -1,0 +1,86 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"ottla/internal/config"
+	"ottla/internal/mirror/link"
+)
+
+// The source begins at offset 5.
+func TestWhatAStandbyTrims(t *testing.T) {
+	type configs = map[string]string
+	forEver := configs{"retention.ms": "-1"}
+	for name, c := range map[string]struct {
+		topic     string
+		configs   configs
+		committed []int64
+		unlisted  error
+		want      int64
+	}{
+		"a delay topic":           {"t", configs{config.DelayTarget: "other"}, nil, nil, 5},
+		"any other topic":         {"t", forEver, []int64{9}, nil, 0},
+		"a repartition topic":     {"a-repartition", forEver, []int64{9}, nil, 5},
+		"of Streams before 2.2":   {"a-repartition", configs{"retention.ms": "9223372036854775807"}, []int64{9}, nil, 5},
+		"of a join":               {"a-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-0000000014-topic", forEver, []int64{9}, nil, 5},
+		"a group is behind":       {"a-repartition", forEver, []int64{9, 3}, nil, 3},
+		"no group reads it":       {"a-repartition", forEver, nil, nil, 0},
+		"a group may be missing":  {"a-repartition", forEver, []int64{9}, errors.New("no answer"), 0},
+		"it has a retention":      {"a-repartition", nil, []int64{9}, nil, 0},
+		"it has a limit of bytes": {"a-repartition", configs{"retention.ms": "-1", "retention.bytes": "9"}, []int64{9}, nil, 0},
+		"it is compacted":         {"a-repartition", configs{"cleanup.policy": "compact"}, []int64{9}, nil, 0},
+	} {
+		groups := &sourceGroups{offsets: link.Groups{}, unlisted: c.unlisted}
+		for i, offset := range c.committed {
+			groups.offsets.Set(fmt.Sprint(i), false, c.topic, 0, link.Position{Offset: offset})
+		}
+		if got := doneBefore(c.topic, &note{Configs: c.configs}, &link.Partition{SourceStart: 5}, groups); got != c.want {
+			t.Errorf("%s: it is trimmed to %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+// The source's start was seen at the time 100.
+func TestTrimmingWaitsForAllTopicsAndGroups(t *testing.T) {
+	for name, c := range map[string]struct {
+		topicMs  int64
+		state    config.MirrorPhase
+		groupsAt *time.Time
+		want     bool
+	}{
+		"all is here":          {101, config.Mirroring, new(time.UnixMilli(101)), true},
+		"a topic is behind":    {99, config.Paused, new(time.UnixMilli(101)), false},
+		"a topic is promoted":  {0, link.Promoted, new(time.UnixMilli(101)), true},
+		"groups are behind":    {101, config.Mirroring, new(time.UnixMilli(99)), false},
+		"groups are not known": {101, config.Mirroring, nil, false},
+	} {
+		status := statusWith(link.Partition{CurrentMs: c.topicMs})
+		status.Topics[0].State = c.state
+		if s := (&syncer{Sync: link.Sync{GroupsAt: c.groupsAt}}); s.hasAll(status, time.UnixMilli(100)) != c.want {
+			t.Errorf("%s: want %v", name, c.want)
+		}
+	}
+}
+
+func TestOnlyALowerRetentionDeletesWhatTheSourceHas(t *testing.T) {
+	for _, c := range []struct {
+		name, here, there string
+		want              bool
+	}{
+		{"retention.ms", "5", "5", false},
+		{"retention.ms", "4", "5", true},
+		{"retention.ms", "-1", "5", false},
+		{"retention.ms", "5", "-1", true},
+		{"retention.bytes", "0", "-1", true},
+		{"retention.bytes", "6", "5", false},
+		{"cleanup.policy", "delete", "compact", true},
+		{"cleanup.policy", "compact", "delete", false},
+	} {
+		if topicView(t, config.Mirroring, note{Configs: map[string]string{c.name: c.there}}, c.name, c.here).keepsLess("t") != c.want {
+			t.Errorf("wrong for %+v", c)
+		}
+	}
+}
