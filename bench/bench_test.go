@@ -1,16 +1,10 @@
 package main
 
 import (
-	"bytes"
-	"encoding/binary"
 	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -37,7 +31,11 @@ func TestFloor(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	go durableFloor(t, l, t.TempDir()).accept(l)
+	s := newFloor(l, t.TempDir())
+	if s.journal, err = openJournal(t.TempDir()); err != nil {
+		t.Fatal(err)
+	}
+	go s.accept(l)
 	for _, args := range []string{
 		"produce load --raw --partitions 3 --connections 3 --records-per-batch 10 --record-bytes 100 --records 3000 --duration 0 --acks 1",
 		"consume load --raw --once --duration 0",
@@ -53,125 +51,6 @@ func TestFloor(t *testing.T) {
 		if err := json.Unmarshal(out, &got); err != nil || got.Records != 3000 {
 			t.Errorf("%s: %v records (%v)", args, got.Records, err)
 		}
-	}
-}
-
-func durableFloor(t *testing.T, l net.Listener, dir string) *floorServer {
-	t.Helper()
-	s := newFloor(l, dir)
-	var err error
-	if s.journal, err = openJournal(t.TempDir()); err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
-
-// floorCluster starts three nodes of the floor that replicate. last serves in place of
-// the third, if it is not nil.
-func floorCluster(t *testing.T, last func(net.Listener)) (addrs, dirs []string) {
-	t.Helper()
-	var listeners []net.Listener
-	for range clusterNodes {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { l.Close() })
-		listeners, addrs, dirs = append(listeners, l), append(addrs, l.Addr().String()), append(dirs, t.TempDir())
-	}
-	for i, l := range listeners {
-		s := durableFloor(t, l, dirs[i])
-		if err := s.join(addrs, true); err != nil {
-			t.Fatal(err)
-		}
-		if i == clusterNodes-1 && last != nil {
-			go last(l)
-		} else {
-			go s.accept(l)
-		}
-	}
-	return addrs, dirs
-}
-
-// produceTo writes 300 batches.
-func produceTo(t *testing.T, addr string, partitions int) (sample, error) {
-	t.Helper()
-	binary, err := target.Binary()
-	if err != nil {
-		t.Fatal(err)
-	}
-	x := &side{kind: floor, binary: binary, addr: addr}
-	return x.load(t.Context(), produceArgs(partitions, partitions, 5, 10, 1000, "all", "--records", "3000", "--duration", "0"))
-}
-
-// TestFloorReplicates: when the load has its answers, every node has every batch.
-func TestFloorReplicates(t *testing.T) {
-	const partitions = 6
-	addrs, dirs := floorCluster(t, nil)
-	got, err := produceTo(t, addrs[0], partitions)
-	if err != nil {
-		t.Fatal(err)
-	}
-	stored := 0
-	for p := range partitions {
-		var copies []string
-		for _, dir := range dirs {
-			content, err := os.ReadFile(filepath.Join(dir, fmt.Sprint("load-", p)))
-			if err != nil {
-				t.Fatal(err)
-			}
-			copies = append(copies, string(content))
-		}
-		if stored += len(copies[0]); len(slices.Compact(copies)) != 1 {
-			t.Errorf("the copies of partition %d differ", p)
-		}
-	}
-	if got.Records != 3000 || float64(stored) != got.Bytes {
-		t.Errorf("%v records in %v bytes were acknowledged, %d bytes are stored", got.Records, got.Bytes, stored)
-	}
-}
-
-// TestFloorWaitsForFollowers: batches that a follower does not confirm are not
-// acknowledged. Otherwise the floor would do less than acks=all asks.
-func TestFloorWaitsForFollowers(t *testing.T) {
-	addrs, dirs := floorCluster(t, func(l net.Listener) {
-		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			go func() {
-				defer conn.Close()
-				var head [6]byte // size and key
-				if _, err := io.ReadFull(conn, head[:]); err == nil && binary.BigEndian.Uint16(head[4:]) != floorCopy {
-					conn.Write(head[:]) // for the relayed CreateTopics
-					io.Copy(io.Discard, conn)
-				}
-			}()
-		}
-	})
-	if got, err := produceTo(t, addrs[0], 1); err == nil {
-		t.Errorf("%v records were acknowledged", got.Records)
-	}
-	if info, err := os.Stat(filepath.Join(dirs[0], "load-0")); err != nil || info.Size() == 0 {
-		t.Errorf("the load failed before the leader had a batch (%v)", err)
-	}
-}
-
-// A rate of the bare copy means something only if all bytes were written.
-func TestBareCopy(t *testing.T) {
-	const files, each = 3, 2*bareBlock + 5
-	from := filepath.Join(t.TempDir(), "from")
-	to, err := emptyFiles(t.TempDir(), files)
-	if err := errors.Join(err, os.WriteFile(from, bytes.Repeat([]byte{7}, 100_000), 0o600)); err != nil {
-		t.Fatal(err)
-	}
-	if err := (&bareCopy{from: from, fromBytes: 100_000, to: to, files: files, each: each}).run(); err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range to {
-		if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, bytes.Repeat([]byte{7}, each)) {
-			t.Errorf("%s has %d bytes, want %d of the sender's (%v)", path, len(got), each, err)
-		}
-	}
-	if err := (&bareCopy{from: from + "-missing", files: files, each: each}).run(); err == nil {
-		t.Error("a failure of the sender is not reported")
 	}
 }
 
@@ -214,21 +93,6 @@ func TestNoVerdictWithoutKafka(t *testing.T) {
 		if text := got[i].goals(); text != want {
 			t.Errorf("%q, want %q", text, want)
 		}
-	}
-}
-
-// TestPlot: every point lies inside the picture.
-func TestPlot(t *testing.T) {
-	var results []*result
-	for i, n := range []float64{1, 100, 10000} {
-		results = append(results, &result{
-			testCase: &testCase{family: "partitions", at: n, metrics: []metric{cpuPerGB}},
-			values:   []map[kind][]float64{{kafka: {3 * n}, ottla: {0.7 + float64(i)}}},
-		})
-	}
-	svg := plot("partitions", "cost", 0, results)
-	if strings.Count(svg, "<circle") != 6 || strings.Count(svg, "<polyline") != 2 || strings.Contains(svg, "NaN") || strings.Contains(svg, "Inf") {
-		t.Error(svg)
 	}
 }
 

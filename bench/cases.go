@@ -39,9 +39,6 @@ type testCase struct {
 	own func(c *ownCase) ([]map[kind]float64, error)
 	// metrics are the reported figures.
 	metrics []metric
-	// family names a plot; at is the position of the case on the plot's x axis.
-	family string
-	at     float64
 }
 
 // pageCache makes Ottla acknowledge from the page cache, as Kafka does. durable
@@ -164,13 +161,13 @@ func knees(with func(...string) []string) (list []*testCase) {
 	for _, n := range []int{1, 6, 100, 1000, 10000} {
 		list = append(list, &testCase{
 			name: fmt.Sprintf("partitions-%d", n), about: fmt.Sprintf("10 KB batches, acks=1, page cache, %d partitions, 4 connections", n), setOttla: pageCache,
-			load: with(produceArgs(n, 4, 5, 10, 1000, "1")...), metrics: []metric{cpuPerGB, mbPerSec, p99, peak}, family: "partitions", at: float64(n),
+			load: with(produceArgs(n, 4, 5, 10, 1000, "1")...), metrics: []metric{cpuPerGB, mbPerSec, p99, peak},
 		})
 	}
 	for _, n := range []int{1, 10, 100, 1000} {
 		list = append(list, &testCase{
 			name: fmt.Sprintf("connections-%d", n), about: fmt.Sprintf("1 KB batches, acks=1, page cache, 12 partitions, %d connections", n), setOttla: pageCache,
-			load: with(produceArgs(12, n, 5, 1, 1000, "1")...), metrics: []metric{cpuPerRq, rqPerSec, p99, peak}, family: "connections", at: float64(n),
+			load: with(produceArgs(12, n, 5, 1, 1000, "1")...), metrics: []metric{cpuPerRq, rqPerSec, p99, peak},
 		})
 	}
 	for _, shape := range [][2]int{{1, 100}, {10, 100}, {100, 1024}, {900, 1024}} {
@@ -178,7 +175,7 @@ func knees(with func(...string) []string) (list []*testCase) {
 			size := shape[0] * shape[1]
 			list = append(list, &testCase{
 				name: fmt.Sprintf("size-%dx%d-%s", shape[0], shape[1], codec), about: fmt.Sprintf("%d records of %d B a request, %s, acks=1, page cache", shape[0], shape[1], codec), setOttla: pageCache,
-				load: with(produceArgs(6, 4, 5, shape[0], shape[1], "1", "-z", codec)...), metrics: []metric{cpuPerRq, rqPerSec, mbPerSec, p99}, family: "size-" + codec, at: float64(size),
+				load: with(produceArgs(6, 4, 5, shape[0], shape[1], "1", "-z", codec)...), metrics: []metric{cpuPerRq, rqPerSec, mbPerSec, p99},
 			})
 		}
 	}
@@ -190,7 +187,7 @@ func groups(d time.Duration) (list []*testCase) {
 	for _, n := range []int{1, 10, 100, 1000, 10000} {
 		list = append(list, &testCase{
 			name: fmt.Sprintf("groups-%d", n), about: fmt.Sprintf("%d groups commit an offset in turn, 16 connections, page cache", n), own: groupCommits(n, d),
-			metrics: []metric{{name: "broker CPU µs/commit"}, {name: "commits/s", higher: true}, {name: "resident MB"}}, family: "groups", at: float64(n),
+			metrics: []metric{{name: "broker CPU µs/commit"}, {name: "commits/s", higher: true}, {name: "resident MB"}},
 		})
 	}
 	return list

@@ -7,32 +7,16 @@ import (
 	"time"
 )
 
-// catchUpCase lets a follower fall behind on that many partitions. Right after it has
-// caught up, the same bytes are written without Kafka's protocol; see bareCopy.
+// catchUpCase lets a follower fall behind on that many partitions.
 func catchUpCase(partitions int, d time.Duration) *testCase {
 	return &testCase{
 		name:  fmt.Sprintf("cluster-catch-up-%dp", partitions),
 		about: fmt.Sprintf("a follower of %d partitions is 200 MB behind for each second of -duration", partitions),
-		own:   onCluster(3, catchUp(partitions, int(200e6*d.Seconds()))),
-		metrics: []metric{
-			{name: "MB/s", higher: true},
-			{name: "% of the disk or link", higher: true},
-			{name: "% of a bare copy", higher: true, goal: "≥ 80", met: atLeast(80)},
-			{name: "the disk alone, MB/s", higher: true},
-			{name: "the link alone, MB/s", higher: true},
-			{name: "a bare copy over both, MB/s", higher: true},
-		},
-	}
-}
-
-func catchUp(partitions, bytes int) func(*observed) ([]float64, error) {
-	return func(x *observed) ([]float64, error) {
-		rate, err := x.fallBehind(partitions, bytes)
-		if err != nil {
-			return nil, err
-		}
-		disk, link, both, err := bareRates(x.scope.TempDir(), partitions, bytes)
-		return []float64{rate, 100 * rate / min(disk, link), 100 * rate / both, disk, link, both}, err
+		own: onCluster(3, func(x *observed) ([]float64, error) {
+			rate, err := x.fallBehind(partitions, int(200e6*d.Seconds()))
+			return []float64{rate}, err
+		}),
+		metrics: []metric{{name: "MB/s", higher: true}},
 	}
 }
 

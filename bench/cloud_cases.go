@@ -118,13 +118,13 @@ func (c *cloudCase) runsOn(program kind) bool { return program != kafka || !c.bu
 // at makes a case of a load.
 func (c cloudCase) at(nodes int, rate float64, o *cloudOptions) *cloudCase {
 	c.nodes, c.rate = nodes, rate
-	load, family := fmt.Sprintf("%dn-%s", nodes, c.name), ""
+	load := fmt.Sprintf("%dn-%s", nodes, c.name)
 	if rate > 0 {
-		c.name, c.about, family = fmt.Sprintf("%s-%g", load, rate), fmt.Sprintf("%g MB/s, %s", math.Round(100*rate/o.slow)/100, c.about), "offered MB/s of "+load
+		c.name, c.about = fmt.Sprintf("%s-%g", load, rate), fmt.Sprintf("%g MB/s, %s", math.Round(100*rate/o.slow)/100, c.about)
 	} else {
 		c.name, c.about = load+"-max", "the highest rate, "+c.about
 	}
-	return c.complete(o, testCase{metrics: c.metrics(), family: family, at: rate / o.slow})
+	return c.complete(o, testCase{metrics: c.metrics()})
 }
 
 // complete fills in what a case leaves to the flags and the defaults, and gives it a result with those figures.

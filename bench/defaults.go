@@ -34,7 +34,7 @@ func defaultsCases(nodes int, d time.Duration) []*testCase {
 		c.set, c.setKafka = append(replicas(nodes), "group.initial.rebalance.delay.ms=0"), sharedSettings
 		c.setFloor = []string{floorFlush}
 		if c.cluster {
-			c.name, c.setFloor = "cluster-"+c.name, append(c.setFloor, floorReplicate)
+			c.name = "cluster-" + c.name
 		}
 		for _, args := range append(c.prepare, c.load) {
 			args[topicArg] = c.name
@@ -51,19 +51,19 @@ const maxLoadBytes = 1_000_000_000
 func defaultsProduce(nodes int, d time.Duration) (small, large, many *testCase) {
 	produce := func(name, about string, partitions, records, recordBytes int, metrics ...metric) *testCase {
 		return &testCase{
-			name: name, about: about, floor: true, cached: true, metrics: slices.Concat(metrics, perBatch),
+			name: name, about: about, floor: nodes == 1, cached: true, metrics: slices.Concat(metrics, perBatch),
 			// A new Kafka may need longer than a load for its first answer.
 			prepare: [][]string{produceArgs(partitions, nodes, 5, 1, 100, "all", "--records", strconv.Itoa(3*partitions), "--duration", "0")},
 			load:    produceArgs(partitions, nodes, 5, records, recordBytes, "all", "--duration", d.String(), "--bytes", strconv.Itoa(maxLoadBytes/nodes)),
 		}
 	}
-	rate, cpu := rcPerSec, cpuPerGB.nearFloor()
+	rate, cpu, largeCPU := rcPerSec, cpuPerGB.nearFloor(), cpuPerGB.nearFloor()
 	if nodes > 1 {
-		rate, cpu = rate.within(0.5, ottlaCached), cpu.within(1.8, ottlaCached)
+		rate, cpu, largeCPU = rate.within(0.5, ottlaCached), cpuPerGB.within(1.8, ottlaCached), cpuPerGB
 	}
 	small = produce("small", "batches of 10 × 100 B, 6 partitions", 6, 10, 100, rate, cpu, p99)
 	many = produce("300p", "batches of 10 × 1 KiB, 300 partitions", 300, 10, 1024, rate, cpu, p99, peak)
-	large = produce("large", "batches of 100 KB, 6 partitions", 6, 100, 1000, mbPerSec, cpuPerGB.nearFloor(), p99)
+	large = produce("large", "batches of 100 KB, 6 partitions", 6, 100, 1000, mbPerSec, largeCPU, p99)
 	return small, large, many
 }
 

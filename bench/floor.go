@@ -14,7 +14,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -22,14 +21,12 @@ import (
 )
 
 // floorCommand runs this program as the floor. The data folder follows as an
-// argument. Then come floorFlush if writes must be flushed and floorReplicate for a
-// copy on every node, or floorTLS and a PEM key store. The floor prints its address, and
-// then reads the addresses of all nodes from standard input.
+// argument. Then comes floorFlush if writes must be flushed, or floorTLS and a PEM key store.
+// The floor is a single node, and prints its address.
 const (
-	floorCommand   = "floor"
-	floorFlush     = "flush"
-	floorReplicate = "replicate"
-	floorTLS       = "tls"
+	floorCommand = "floor"
+	floorFlush   = "flush"
+	floorTLS     = "tls"
 )
 
 // floorServer does the minimum work of a broker. On Produce it reads a frame,
@@ -39,11 +36,9 @@ const (
 // log of transactions nor markers. It implements the part of the protocol that
 // `ottla bench --raw` and `ottla bench txn` need.
 type floorServer struct {
-	nodes      []*net.TCPAddr
-	node       int // its own index in nodes
-	dir        string
-	journal    *floorJournal    // nil if writes need no flush
-	replicator *floorReplicator // nil with one replica
+	port    int32
+	dir     string
+	journal *floorJournal // nil if writes need no flush
 
 	mu     sync.Mutex
 	topics map[string][]*floorLog
@@ -51,9 +46,6 @@ type floorServer struct {
 
 // floorLog is a partition, stored in one file.
 type floorLog struct {
-	topic     string
-	partition int32
-
 	mu    sync.Mutex // held by the writer
 	grown sync.Cond
 	file  *os.File
@@ -73,26 +65,18 @@ func floorMain(dir string, more []string) error {
 		return err
 	}
 	fmt.Println(l.Addr())
-	addrs, err := io.ReadAll(os.Stdin)
-	if err != nil {
-		return err
-	}
 	s := newFloor(l, dir)
 	if slices.Contains(more, floorFlush) {
 		if s.journal, err = openJournal(dir); err != nil {
 			return err
 		}
 	}
-	if err := s.join(strings.Fields(string(addrs)), slices.Contains(more, floorReplicate)); err != nil {
-		return err
-	}
 	s.accept(l)
 	return nil
 }
 
-// newFloor returns a single node.
 func newFloor(l net.Listener, dir string) *floorServer {
-	return &floorServer{nodes: []*net.TCPAddr{l.Addr().(*net.TCPAddr)}, dir: dir, topics: map[string][]*floorLog{}}
+	return &floorServer{port: int32(l.Addr().(*net.TCPAddr).Port), dir: dir, topics: map[string][]*floorLog{}}
 }
 
 // accept serves until the listener is closed.
@@ -113,25 +97,18 @@ func (s *floorServer) accept(l net.Listener) {
 	}
 }
 
-// floorConn is a connection of a client or of a leader.
+// floorConn is a connection of a client.
 type floorConn struct {
 	net.Conn
-	reply   *bufio.Writer
-	more    bool // further requests have arrived, which can share a flush
-	out     []byte
-	written []floorPosition // by the current request
-	waiting chan floorReply // nil until a response must wait for followers
+	reply *bufio.Writer
+	more  bool // further requests have arrived, which can share a flush
+	out   []byte
 }
 
 // serve answers one request after the other. Responses to requests that arrived
 // together are flushed together.
 func (s *floorServer) serve(conn net.Conn) error {
 	c := &floorConn{Conn: conn, reply: bufio.NewWriterSize(conn, 16<<10)}
-	defer func() {
-		if c.waiting != nil {
-			close(c.waiting)
-		}
-	}()
 	in, buf := bufio.NewReaderSize(conn, 16<<10), make([]byte, 64<<10)
 	for {
 		if in.Buffered() == 0 {
@@ -158,14 +135,8 @@ func (s *floorServer) serve(conn net.Conn) error {
 
 func (s *floorServer) handle(c *floorConn, req []byte) (err error) {
 	key, version := int16(binary.BigEndian.Uint16(req)), int16(binary.BigEndian.Uint16(req[2:]))
-	if key == floorCopy {
-		if err := s.follow(req); err != nil {
-			return err
-		}
-		return c.reply.WriteByte(0)
-	}
 	body := requestBody(key, version, req)
-	c.out, c.written = append(c.out[:0], 0, 0, 0, 0, req[4], req[5], req[6], req[7]), c.written[:0]
+	c.out = append(c.out[:0], 0, 0, 0, 0, req[4], req[5], req[6], req[7])
 	if isFlexible(key, version) && key != 18 { // ApiVersions responses keep the old header
 		c.out = append(c.out, 0)
 	}
@@ -176,15 +147,7 @@ func (s *floorServer) handle(c *floorConn, req []byte) (err error) {
 		return err
 	}
 	binary.BigEndian.PutUint32(c.out, uint32(len(c.out)-4))
-	if len(c.written) == 0 && c.waiting == nil {
-		_, err = c.reply.Write(c.out)
-		return err
-	}
-	if c.waiting == nil {
-		c.waiting, err = make(chan floorReply, 64), c.reply.Flush()
-		go s.replicator.reply(c.Conn, c.waiting)
-	}
-	c.waiting <- floorReply{slices.Clone(c.out), slices.Clone(c.written)}
+	_, err = c.reply.Write(c.out)
 	return err
 }
 
@@ -224,12 +187,12 @@ func (s *floorServer) answer(c *floorConn, key, version int16, body []byte) (err
 	case *kmsg.MetadataRequest:
 		s.metadata(req, resp.(*kmsg.MetadataResponse))
 	case *kmsg.CreateTopicsRequest:
-		err = errors.Join(s.relay(req), s.createTopics(req, resp.(*kmsg.CreateTopicsResponse)))
+		err = s.createTopics(req, resp.(*kmsg.CreateTopicsResponse))
 	case *kmsg.ListOffsetsRequest:
 		s.listOffsets(req, resp.(*kmsg.ListOffsetsResponse))
 	case *kmsg.FindCoordinatorRequest:
 		r := resp.(*kmsg.FindCoordinatorResponse)
-		r.NodeID, r.Host, r.Port = 1, "127.0.0.1", int32(s.nodes[0].Port)
+		r.NodeID, r.Host, r.Port = 1, "127.0.0.1", s.port
 	case *kmsg.InitProducerIDRequest:
 		resp.(*kmsg.InitProducerIDResponse).ProducerID = 1
 	case *kmsg.EndTxnRequest:
@@ -253,11 +216,7 @@ func (s *floorServer) apiVersions(resp *kmsg.ApiVersionsResponse) {
 }
 
 func (s *floorServer) metadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
-	for i, addr := range s.nodes {
-		b := kmsg.NewMetadataResponseBroker()
-		b.NodeID, b.Host, b.Port = int32(i+1), "127.0.0.1", int32(addr.Port)
-		resp.Brokers = append(resp.Brokers, b)
-	}
+	resp.Brokers = []kmsg.MetadataResponseBroker{{NodeID: 1, Host: "127.0.0.1", Port: s.port}}
 	resp.ControllerID = 1
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -266,7 +225,7 @@ func (s *floorServer) metadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataRes
 		t.Topic = asked.Topic
 		for i := range s.topics[*asked.Topic] {
 			p := kmsg.NewMetadataResponseTopicPartition()
-			p.Partition, p.Leader = int32(i), int32(i%len(s.nodes)+1)
+			p.Partition, p.Leader = int32(i), 1
 			p.Replicas, p.ISR = []int32{p.Leader}, []int32{p.Leader}
 			t.Partitions = append(t.Partitions, p)
 		}
@@ -294,7 +253,7 @@ func (s *floorServer) createTopics(req *kmsg.CreateTopicsRequest, resp *kmsg.Cre
 			if err != nil {
 				return err
 			}
-			logs[i] = &floorLog{topic: asked.Topic, partition: int32(i), file: f}
+			logs[i] = &floorLog{file: f}
 			logs[i].grown.L = &logs[i].mu
 		}
 		s.topics[asked.Topic] = logs
@@ -352,14 +311,8 @@ func (s *floorServer) produce(c *floorConn, req *kmsg.ProduceRequest, resp *kmsg
 			if err := checkBatch(part.Records); err != nil {
 				return err
 			}
-			log := s.log(asked.Topic, part.Partition)
-			end, err := log.append(part.Records, s.journal, s.replicator == nil && !c.more)
-			if err != nil {
+			if err := s.log(asked.Topic, part.Partition).append(part.Records, s.journal, !c.more); err != nil {
 				return err
-			}
-			if s.replicator != nil {
-				s.replicator.appended(log)
-				c.written = append(c.written, floorPosition{log, end})
 			}
 			p := kmsg.NewProduceResponseTopicPartition()
 			p.Partition = part.Partition
@@ -370,8 +323,8 @@ func (s *floorServer) produce(c *floorConn, req *kmsg.ProduceRequest, resp *kmsg
 	return nil
 }
 
-// append writes a batch and wakes the waiting fetches. It returns the new size.
-func (l *floorLog) append(batch []byte, journal *floorJournal, flush bool) (int64, error) {
+// append writes a batch and wakes the waiting fetches.
+func (l *floorLog) append(batch []byte, journal *floorJournal, flush bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	at := l.size.Load()
@@ -379,16 +332,17 @@ func (l *floorLog) append(batch []byte, journal *floorJournal, flush bool) (int6
 	l.batchRecords.Store(int64(binary.BigEndian.Uint32(batch[batchCount:])))
 	binary.BigEndian.PutUint64(batch, uint64(at/int64(len(batch))*l.batchRecords.Load()))
 	if _, err := l.file.WriteAt(batch, at); err != nil {
-		return 0, err
+		return err
 	}
 	journal.add(l.file, batch)
 	if flush {
 		if err := journal.flush(); err != nil {
-			return 0, err
+			return err
 		}
 	}
 	l.grown.Broadcast()
-	return l.size.Add(int64(len(batch))), nil
+	l.size.Add(int64(len(batch)))
+	return nil
 }
 
 // position is the file position of an offset, which may be past the end.

@@ -11,7 +11,7 @@
 // writing its pages to the disk, which happens between the loads.
 //
 // Start reading at defaults.go and cases.go (the cases), then run.go (how they run),
-// side.go (the brokers), floor.go and floor_cluster.go (the minimum work of a broker),
+// side.go (the brokers), floor.go (the minimum work of a broker),
 // report.go. The cases on modelled cloud volumes, `make bench-cloud`, begin at cloud_cases.go.
 package main
 
@@ -40,7 +40,6 @@ type options struct {
 	warmup   time.Duration
 	match    *regexp.Regexp
 	format   string
-	svg      string
 	sides    []kind
 	before   string
 	cluster  bool
@@ -61,7 +60,7 @@ func (o *options) outagesOf(k kind) int {
 	return max(1, o.outages)
 }
 
-// runChild does not return if this process is a node of the floor or serves a volume.
+// runChild does not return if this process is the floor or serves a volume.
 func runChild() {
 	var err error
 	switch {
@@ -108,7 +107,6 @@ func parseFlags(args []string) (*options, error) {
 	f.StringVar(&o.before, "before", "", "`path` of another build of Ottla, which runs each load in the same rounds")
 	f.StringVar(&match, "cases", "", "regular expression: only the cases whose name matches")
 	f.StringVar(&o.format, "format", "text", "text (a table), markdown or json")
-	f.StringVar(&o.svg, "svg", "", "folder for plots; empty: no plots")
 	f.StringVar(&sides, "sides", "kafka,ottla,floor,ottla-page-cache,floor-page-cache", "what is measured; without kafka there are no ratios")
 	f.BoolVar(&o.cluster, "cluster", false, "run the cases of three nodes instead of those of one")
 	f.BoolVar(&o.tier, "tier", false, "run the cases of tiered storage instead")
@@ -152,9 +150,6 @@ func runAll(ctx context.Context, o *options) error {
 		run = runCloud
 	}
 	results, failed := run(ctx, o)
-	if o.svg != "" {
-		failed = errors.Join(failed, plotAll(o.svg, results))
-	}
 	return errors.Join(report(os.Stdout, o.format, results), failed)
 }
 

@@ -73,5 +73,5 @@ func (m metric) within(ratio float64, of kind) metric {
 	return m
 }
 
-// nearFloor adds the target for the CPU of every produce and replication load.
+// nearFloor adds the target for the CPU of every produce load on one node.
 func (m metric) nearFloor() metric { return m.within(1.2, floor) }

@@ -52,9 +52,6 @@ func TestDefaults(t *testing.T) {
 			if has(ottla, pageCache[0]) || !has(ottlaCached, pageCache[0]) || !has(floor, floorFlush) || has(floorCached, floorFlush) {
 				t.Errorf("%s: a side has the wrong durability", c.name)
 			}
-			if has(floor, floorReplicate) != c.cluster || has(floorCached, floorReplicate) != c.cluster {
-				t.Errorf("%s: a floor has the wrong number of replicas", c.name)
-			}
 		}
 	}
 }

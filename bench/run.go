@@ -63,7 +63,7 @@ func (c *testCase) settings(k kind) []string {
 	case ottlaCached:
 		return append(c.settings(ottla), pageCache...)
 	case floorCached:
-		return slices.DeleteFunc(slices.Clone(c.setFloor), func(arg string) bool { return arg != floorReplicate })
+		return nil
 	}
 	return c.setFloor
 }

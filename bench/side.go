@@ -48,7 +48,6 @@ type side struct {
 	broker *target.Broker // nil for the floor
 	client []string       // further arguments of each load
 	nodes  target.Cluster // instead of broker and pid
-	floors []int          // the processes of the floor, likewise
 	base   *side          // runs testCase.base
 
 	tlsAddr, ca string // for withTLS
@@ -108,13 +107,13 @@ func (x *side) load(ctx context.Context, args []string) (sample, error) {
 
 // pids lists the processes of a side.
 func (x *side) pids() (pids []int) {
-	if x.broker != nil {
+	if x.nodes == nil {
 		return []int{x.pid}
 	}
 	for _, b := range x.nodes {
 		pids = append(pids, b.PID())
 	}
-	return append(pids, x.floors...)
+	return pids
 }
 
 // usage returns the CPU seconds of all processes, and the largest peak of memory.

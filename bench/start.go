@@ -2,14 +2,11 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"ottla/interop/target"
 )
@@ -57,7 +54,7 @@ func (how setup) start(s *scope) (*side, error) {
 	}
 	switch {
 	case how.kind.program() == floor:
-		return x, x.startFloor(s, how.nodes, o.Set)
+		return x, x.startFloor(s, o.Set)
 	case how.nodes > 1:
 		x.nodes = target.StartCluster(s, how.nodes, o)
 		for _, b := range x.nodes {
@@ -110,35 +107,24 @@ func (x *side) withTLS() *side {
 	return &secure
 }
 
-// startFloor runs this program as the nodes of the floor, with additional arguments.
-func (x *side) startFloor(s *scope, nodes int, more []string) error {
+// startFloor runs this program as the floor, with additional arguments.
+func (x *side) startFloor(s *scope, more []string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	addrs, inputs := make([]string, nodes), make([]io.WriteCloser, nodes)
-	for i := range nodes {
-		x.dirs = append(x.dirs, s.TempDir())
-		cmd := exec.Command(self, append([]string{floorCommand, x.dirs[i]}, more...)...)
-		cmd.Stderr = os.Stderr
-		out, err1 := cmd.StdoutPipe()
-		in, err2 := cmd.StdinPipe()
-		if err := cmp.Or(err1, err2, cmd.Start()); err != nil {
-			return err
-		}
-		s.Cleanup(func() {
-			_ = cmd.Process.Kill() // it has no data to save
-			_ = cmd.Wait()
-		})
-		x.floors, inputs[i] = append(x.floors, cmd.Process.Pid), in
-		if _, err := fmt.Fscan(out, &addrs[i]); err != nil {
-			return err
-		}
+	x.dirs = []string{s.TempDir()}
+	cmd := exec.Command(self, append([]string{floorCommand, x.dirs[0]}, more...)...)
+	cmd.Stderr = os.Stderr
+	out, err := cmd.StdoutPipe()
+	if err := cmp.Or(err, cmd.Start()); err != nil {
+		return err
 	}
-	for _, in := range inputs {
-		_, failed := io.WriteString(in, strings.Join(addrs, " "))
-		err = errors.Join(err, failed, in.Close())
-	}
-	x.addr = addrs[0]
+	s.Cleanup(func() {
+		_ = cmd.Process.Kill() // it has no data to save
+		_ = cmd.Wait()
+	})
+	x.pid = cmd.Process.Pid
+	_, err = fmt.Fscan(out, &x.addr)
 	return err
 }
