@@ -89,8 +89,9 @@ func (d deletion) done() bool {
 func awaitDeletions(ctx context.Context, waiting []deletion, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for pause := time.Millisecond; len(waiting) > 0 && ctx.Err() == nil; pause = min(2*pause, time.Second/4) {
-		xsync.Sleep(ctx, pause)
+	pauses := xsync.Backoff{First: time.Millisecond, Max: time.Second / 4}
+	for n := 0; len(waiting) > 0 && ctx.Err() == nil; n++ {
+		xsync.Sleep(ctx, pauses.Pause(n))
 		waiting = slices.DeleteFunc(waiting, deletion.done)
 	}
 }

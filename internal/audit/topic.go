@@ -93,8 +93,8 @@ func (a *Log) produce(ctx context.Context, client *kgo.Client, e Event) {
 // awaitTopic returns when the topic exists or ctx ends. A new cluster cannot
 // create it before enough brokers are unfenced. The events wait in their queue.
 func (a *Log) awaitTopic(ctx context.Context) {
-	for pause := 100 * time.Millisecond; !a.o.CreateTopic(ctx); pause = min(2*pause, 10*time.Second) {
-		if !xsync.Sleep(ctx, pause) {
+	for range (xsync.Backoff{First: 100 * time.Millisecond, Max: 10 * time.Second}).Attempts(ctx) {
+		if a.o.CreateTopic(ctx) {
 			return
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/backup/point"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 // checker finds out which point can be restored.
@@ -84,7 +85,7 @@ func (k *checker) run(ctx context.Context) (*checked, error) {
 	if result.fault == nil {
 		k.retry, k.next = 0, result.at+limit
 	} else {
-		k.retry = min(max(2*k.retry, k.o.Config.Backup.Interval), limit)
+		k.retry = xsync.Backoff{First: k.o.Config.Backup.Interval, Max: limit}.After(k.retry)
 		k.next = k.o.Elapsed() + k.retry
 	}
 	if before := k.result.Swap(result); result.fault != nil && (before == nil || before.fault == nil) {

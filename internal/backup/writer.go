@@ -51,7 +51,8 @@ const (
 func (w *writer) run(ctx context.Context) {
 	c := w.o.Config.Backup
 	w.hold, w.failures.since = c.Hold, map[extent.Key]time.Duration{}
-	for pause, retry := time.Duration(0), c.Interval/8; xsync.Sleep(ctx, pause); {
+	retries := xsync.Backoff{First: c.Interval / 8, Max: c.Interval}
+	for pause, failures := time.Duration(0), 0; xsync.Sleep(ctx, pause); {
 		began := w.o.Elapsed()
 		if !controller.BackupEnabled(w.o.Image()) {
 			w.series, w.before, pause = nil, nil, c.Interval
@@ -71,8 +72,8 @@ func (w *writer) run(ctx context.Context) {
 			w.announce(ctx, began, err)
 		}
 		if err == nil {
-			pause, retry, w.hold = began+c.Interval-w.o.Elapsed(), c.Interval/8, max(w.hold*7/8, c.Hold)
-		} else if pause, retry = retry, min(2*retry, c.Interval); errors.Is(err, errHoldExpired) {
+			pause, failures, w.hold = began+c.Interval-w.o.Elapsed(), 0, max(w.hold*7/8, c.Hold)
+		} else if pause, failures = retries.Pause(failures), failures+1; errors.Is(err, errHoldExpired) {
 			w.hold = min(2*w.hold, maxHold*c.Hold)
 		}
 	}

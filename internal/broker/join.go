@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/xsync"
 )
 
 // votes tells whether this node is a voter, with its present disk.
@@ -62,7 +63,8 @@ func (n *Node) notVoting() error {
 // removes the voter of its old disk, adds itself, or updates its endpoints. The majority
 // commits each step, and until the last one the node only observes.
 func (n *Node) reconcileVoter(ctx context.Context) {
-	for pause := probeDelay; n.static.ControllerRole && !n.static.Standalone(); pause = min(2*pause, time.Second) {
+	pauses := xsync.Backoff{First: probeDelay, Max: time.Second}
+	for pause := pauses.First; n.static.ControllerRole && !n.static.Standalone(); pause = pauses.After(pause) {
 		_, published := n.publisher.published()
 		switch v := n.quorum.Voter(n.static.NodeID); {
 		case v != nil && v.VoterDirectoryID == n.directoryID:

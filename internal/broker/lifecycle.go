@@ -21,7 +21,7 @@ import (
 func (n *Node) repeat(ctx context.Context, what string, try func() (done bool, err error)) error {
 	report := time.NewTicker(waitingReport)
 	defer report.Stop()
-	for pause := minRetry; ; pause = min(2*pause, maxRetry) {
+	for pause := retries.First; ; pause = retries.After(pause) {
 		_, published := n.publisher.published()
 		if done, err := try(); err != nil {
 			return fmt.Errorf("node %d cannot %s: %w", n.static.NodeID, what, err)

@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/interbroker"
 	"ottla/internal/protocol"
+	"ottla/internal/xsync"
 )
 
 // link is a node's way to the active controller. It is an api.Cluster.
@@ -31,12 +32,8 @@ type leadership struct {
 	end    context.CancelFunc
 }
 
-// The pause before a request to the same controller is repeated doubles from
-// minRetry to maxRetry.
-const (
-	minRetry = time.Millisecond
-	maxRetry = 200 * time.Millisecond
-)
+// retries are the pauses before a request to the same controller is repeated.
+var retries = xsync.Backoff{First: time.Millisecond, Max: 200 * time.Millisecond}
 
 // kafkaSession is Kafka's default of broker.session.timeout.ms.
 const kafkaSession = 9 * time.Second
@@ -99,7 +96,7 @@ func changesVoters(req kmsg.Request) bool {
 }
 
 func (l *link) ToController(ctx context.Context, try func(context.Context, kmsg.Requestor) bool) error {
-	for pause := minRetry; ; pause = min(2*pause, maxRetry) {
+	for pause := retries.First; ; pause = retries.After(pause) {
 		at := l.current.Load()
 		var to kmsg.Requestor
 		if at.leader != l.self {
@@ -112,7 +109,7 @@ func (l *link) ToController(ctx context.Context, try func(context.Context, kmsg.
 		case <-ctx.Done():
 			return protocol.RequestTimedOut
 		case <-at.ctx.Done():
-			pause = minRetry
+			pause = retries.First
 		case <-time.After(pause):
 		}
 	}

@@ -170,16 +170,13 @@ func (n *Node) verifyFirst(ctx context.Context) error {
 
 // verify ends the node if most of the configured controllers belong to another cluster.
 func (n *Node) verify() {
-	for pause := maxRetry; ; pause = min(2*pause, time.Minute) {
+	for range (xsync.Backoff{First: retries.Max, Max: time.Minute}).Attempts(n.expelled) {
 		accepted, err := n.transport.Verify(n.expelled, n.quorum, n.clusterID)
 		if accepted {
 			return
 		}
 		if err != nil {
 			n.expel(err)
-		}
-		if !xsync.Sleep(n.expelled, pause) {
-			return
 		}
 	}
 }

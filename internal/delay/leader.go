@@ -67,8 +67,8 @@ func (l *leader) run(ctx context.Context) {
 		}
 		l.report(err)
 		if err != nil {
-			xsync.Sleep(ctx, min(roundInterval<<failures, maxPause))
-			failures = min(failures+1, 8)
+			xsync.Sleep(ctx, xsync.Backoff{First: roundInterval, Max: maxPause}.Pause(failures))
+			failures++
 			continue
 		}
 		if failures = 0; dueIn > 0 {

@@ -33,7 +33,8 @@ func MayPass(err error) error {
 func Retry(ctx context.Context, timeout time.Duration, attempt func() error) error {
 	err := attempt()
 	deadline := time.Now().Add(timeout)
-	for pause := 20 * time.Millisecond; isUnavailable(err); pause = min(2*pause, Wait) {
+	pauses := xsync.Backoff{First: 20 * time.Millisecond, Max: Wait}
+	for pause := pauses.First; isUnavailable(err); pause = pauses.After(pause) {
 		if !time.Now().Before(deadline) || !xsync.Sleep(ctx, pause) {
 			break
 		}

@@ -434,7 +434,8 @@ func (p *Plan) confirm(ctx context.Context) error {
 			notMade[(&Change{Action: Update, Kind: c.Kind, Name: c.Name}).String()] = true
 		}
 	}
-	for pause, expired := 10*time.Millisecond, time.After(o.Timeout); ; pause *= 2 {
+	pauses, expired := xsync.Backoff{First: 10 * time.Millisecond, Max: o.Timeout}, time.After(o.Timeout)
+	for pause := pauses.First; ; pause = pauses.After(pause) {
 		rest, err := compare(ctx, p.manifest, o)
 		if err != nil { // the changes may have ended the caller's access
 			p.warnf("the changes were accepted, but could not be read back: %s", client.Explain(err))

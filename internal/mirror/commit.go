@@ -160,16 +160,18 @@ func (m *mirror) moveGroups(ctx context.Context, v view, groups link.Groups, mov
 func (m *mirror) moveGroup(ctx context.Context, v view, name string, share bool, moves []move) (own []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	for pause := firstRetry / 4; ; pause *= 2 {
+	const lastAttempt = 5
+	for attempt := range (xsync.Backoff{First: firstRetry / 4, Max: lastRetry}).Attempts(ctx) {
 		if share {
 			own, err = m.moveShareGroup(ctx, v, name, moves)
 		} else {
 			own, err = m.askCoordinator(ctx, kindOffsets, m.mirroredOffsets(v, name, moves))
 		}
-		if err == nil || errors.Is(err, protocol.InvalidUpdateVersion) || pause > 4*firstRetry || !xsync.Sleep(ctx, pause) {
-			return own, err
+		if err == nil || errors.Is(err, protocol.InvalidUpdateVersion) || attempt == lastAttempt {
+			break
 		}
 	}
+	return own, err
 }
 
 // ownSinceMs is the time from which a group's progress in this cluster is its own. In a held topic none is so far.

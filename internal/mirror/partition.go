@@ -14,6 +14,7 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
+	"ottla/internal/xsync"
 )
 
 const (
@@ -121,7 +122,7 @@ func (p *partition) fail(r *route, err error) {
 	first := p.failures == 0
 	p.setBack(err)
 	p.route, p.matches, p.diverged = nil, false, errors.As(err, new(divergence))
-	p.retryAt = p.failedAt + min(firstRetry<<min(p.failures, 8), lastRetry)
+	p.retryAt = p.failedAt + xsync.Backoff{First: firstRetry, Max: lastRetry}.Pause(p.failures)
 	p.failures++
 	if log := p.service.host.Log; p.diverged || p.failures == 8 {
 		log.Warn("a partition is not mirrored", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", p.problem)

@@ -149,7 +149,7 @@ func (f *follower) follow(ctx context.Context, addr string) (leader string, err 
 		}
 		// Kafka answers at once as long as it has batches that are not committed.
 		if len(p.RecordBatches) > 0 && p.HighWatermark <= from.offset {
-			pause = min(max(2*pause, commitBackoff), searchBackoff)
+			pause = xsync.Backoff{First: commitBackoff, Max: searchBackoff}.After(pause)
 			xsync.Sleep(ctx, pause)
 		} else {
 			pause = 0

@@ -86,7 +86,7 @@ const maxBackoff = 500 * time.Millisecond
 
 // longer returns the pause that follows one, with a limit.
 func (t *Transport) longer(pause, limit time.Duration) time.Duration {
-	return max(t.o.RetryBackoff, min(2*pause, limit))
+	return xsync.Backoff{First: t.o.RetryBackoff, Max: max(t.o.RetryBackoff, limit)}.After(pause)
 }
 
 // NewTransport returns a transport that only answers handshakes until Start.

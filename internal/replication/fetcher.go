@@ -98,7 +98,7 @@ const firstPause = 2 * time.Millisecond
 // that limit, so a lasting failure is logged once.
 func (f *fetcher) longer(pause time.Duration) (next time.Duration, lasting bool) {
 	limit := max(firstPause, f.service.o.Config().Replication.FetchBackoff)
-	next = min(max(firstPause, 2*pause), limit)
+	next = xsync.Backoff{First: firstPause, Max: limit}.After(pause)
 	return next, next == limit && pause != limit
 }
 

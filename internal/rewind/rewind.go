@@ -163,18 +163,16 @@ func (s *Service) rewind(all []leader) {
 
 func (s *Service) rewindGroups(ctx context.Context, leaders []leader) {
 	until := s.host.Now().Add(maxWait).UnixMilli()
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
-		targets := targetsOf(leaders, until)
-		err := s.tellAll(ctx, targets, false)
-		if err == nil {
+	var targets *coordinator.RewindTargets
+	var err error
+	for range (xsync.Backoff{First: firstPause, Max: longestPause}).Attempts(ctx) {
+		targets = targetsOf(leaders, until)
+		if err = s.tellAll(ctx, targets, false); err == nil {
 			return
 		}
-		if !xsync.Sleep(ctx, pause) {
-			if s.ctx.Err() == nil {
-				s.noteUnchecked(targets, err)
-			}
-			return
-		}
+	}
+	if s.ctx.Err() == nil {
+		s.noteUnchecked(targets, err)
 	}
 }
 
@@ -182,15 +180,12 @@ func (s *Service) rewindGroups(ctx context.Context, leaders []leader) {
 func (s *Service) decideAll(all []leader) {
 	leaders, began := slices.Clone(all), s.host.Elapsed()
 	defer time.AfterFunc(2*maxWait, func() { s.noteOverdue(all) }).Stop()
-	for pause := longestPause; ; pause = min(2*pause, longestDecidePause) {
+	for range (xsync.Backoff{First: longestPause, Max: longestDecidePause}).Attempts(s.ctx) {
 		if leaders = slices.DeleteFunc(leaders, decided); len(leaders) == 0 {
 			return
 		}
 		aborted := s.decide(s.ctx, leaders, s.host.Elapsed() < began+maxWait)
 		s.noteTopics(&s.aborted, aborted, "")
-		if !xsync.Sleep(s.ctx, pause) {
-			return
-		}
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/fetch"
 	"ottla/internal/record"
+	"ottla/internal/xsync"
 
 	"ottla/internal/protocol"
 )
@@ -224,7 +225,8 @@ func (s *store) append(ctx context.Context, base *state, entries []entry) (writt
 
 // retry repeats attempt until it succeeds, fails for good, or ctx ends.
 func (s *store) retry(ctx context.Context, attempt func() error) error {
-	for pause := time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
+	pauses := xsync.Backoff{First: time.Millisecond, Max: 250 * time.Millisecond}
+	for pause := pauses.First; ; pause = pauses.After(pause) {
 		err := attempt()
 		if err == nil || isFinal(err) {
 			return err

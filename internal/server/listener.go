@@ -75,20 +75,17 @@ func (s *Server) listen(c config.Listener) (*listener, error) {
 	return l, nil
 }
 
-// The pauses after a failed accept, if the process is out of descriptors.
-const (
-	acceptPauseMin = 10 * time.Millisecond
-	acceptPauseMax = time.Second
-)
+// acceptPauses follow a failed accept, if the process is out of descriptors.
+var acceptPauses = xsync.Backoff{First: 10 * time.Millisecond, Max: time.Second}
 
 // accept serves the listener until the server closes.
 func (l *listener) accept() {
-	pause := acceptPauseMin
+	pause := acceptPauses.First
 	for {
 		accepted, err := l.Accept()
 		switch {
 		case err == nil:
-			pause = acceptPauseMin
+			pause = acceptPauses.First
 			l.resetOnClose(accepted)
 			if peer := addrPort(accepted.RemoteAddr()); l.balancers.contain(peer) {
 				l.admitProxied(accepted, peer)
@@ -103,7 +100,7 @@ func (l *listener) accept() {
 			if !xsync.Sleep(l.server.ctx, pause) {
 				return
 			}
-			pause = min(2*pause, acceptPauseMax)
+			pause = acceptPauses.After(pause)
 		}
 	}
 }

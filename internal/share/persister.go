@@ -66,8 +66,8 @@ func (p *Persister) Do(ctx context.Context, verb state.Verb, ops []state.Op) {
 		open[i] = &ops[i]
 		ops[i].Err = protocol.CoordinatorNotAvailable
 	}
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
-		if open = p.try(ctx, verb, open); len(open) == 0 || !xsync.Sleep(ctx, pause) {
+	for range (xsync.Backoff{First: firstPause, Max: longestPause}).Attempts(ctx) {
+		if open = p.try(ctx, verb, open); len(open) == 0 {
 			return
 		}
 	}

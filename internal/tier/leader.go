@@ -133,7 +133,7 @@ func (l *leader) run() (more bool) {
 		l.backoff = 0
 	} else {
 		c := &l.options.Config().Remote
-		l.backoff = min(max(2*l.backoff, c.RetryBackoff), c.RetryBackoffMax)
+		l.backoff = xsync.Backoff{First: c.RetryBackoff, Max: c.RetryBackoffMax}.After(l.backoff)
 		l.next = l.options.Elapsed() + l.backoff
 	}
 	if !errors.Is(err, errLater) && !errors.Is(err, ErrNoMarker) {

@@ -13,6 +13,7 @@ import (
 	"ottla/internal/coordinator"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/xsync"
 )
 
 // markers is the action that ends a prepared transaction in its partitions.
@@ -23,13 +24,11 @@ type markers struct {
 	timedOut, torn bool
 }
 
-// The pause between two attempts doubles from minBackoff to maxBackoff.
-const (
-	minBackoff = 10 * time.Millisecond
-	maxBackoff = time.Second
-	// warnEvery is the number of attempts for one line in the log.
-	warnEvery = 30
-)
+// markerPauses are between the attempts to write the markers of a transaction.
+var markerPauses = xsync.Backoff{First: 10 * time.Millisecond, Max: time.Second}
+
+// warnEvery is the number of attempts for one line in the log.
+const warnEvery = 30
 
 // finish writes the markers of a transaction and reports that to its machine.
 func (c *Coordinator) finish(ctx context.Context, shard coordinator.Shard[*Machine], action coordinator.Action) {
@@ -93,7 +92,7 @@ func (d delivery) run(ctx context.Context, left Partitions, attempt int) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(min(minBackoff<<min(attempt, 10), maxBackoff)):
+		case <-time.After(markerPauses.Pause(attempt)):
 			d.c.markerRetries.Add(1)
 		}
 	}

@@ -34,12 +34,10 @@ func isFinal(err error) bool {
 		iceberg.HasStatus(err, http.StatusBadRequest, http.StatusUnauthorized, iceberg.StatusTokenExpired, http.StatusForbidden, http.StatusNotFound)
 }
 
-const (
-	minPause = 20 * time.Millisecond
-	maxPause = 15 * time.Second
-	// quietConflicts in a row are usual among several writers.
-	quietConflicts = 5
-)
+var pauses = xsync.Backoff{First: 20 * time.Millisecond, Max: 15 * time.Second}
+
+// quietConflicts in a row are usual among several writers.
+const quietConflicts = 5
 
 // backoff paces the attempts since the last success.
 type backoff struct {
@@ -60,7 +58,7 @@ func (w *writer) pause(ctx context.Context, err error) error {
 	if b.failures > quietConflicts || !iceberg.HasStatus(err, http.StatusConflict) {
 		w.Notef("ottla: trying again: %s", client.Explain(err))
 	}
-	limit := min(minPause<<min(b.failures, 10), maxPause)
+	limit := pauses.Pause(b.failures)
 	if !xsync.Sleep(ctx, limit/2+rand.N(limit/2)) {
 		return err
 	}

@@ -63,7 +63,8 @@ func (s *startManifest) watch(ctx context.Context, n node.Node, log *slog.Logger
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		var waited time.Duration
-		for pause := minApplyPause; (s.follows || len(s.problems) > 0) && xsync.Sleep(ctx, pause); pause = min(2*pause, maxApplyPause) {
+		pauses := xsync.Backoff{First: minApplyPause, Max: maxApplyPause}
+		for pause := pauses.First; (s.follows || len(s.problems) > 0) && xsync.Sleep(ctx, pause); pause = pauses.After(pause) {
 			if waited += pause; waited > brokersPatience {
 				s.brokers = 0
 			}

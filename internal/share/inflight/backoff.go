@@ -1,6 +1,10 @@
 package inflight
 
-import "time"
+import (
+	"time"
+
+	"ottla/internal/xsync"
+)
 
 // With a backoff, or an order of keys, the start offset may wait for a long time. So such a
 // window is sparse. It is not bounded by its length, but by its unfinished records:
@@ -18,8 +22,7 @@ func (w *Window) unfinishedLimit() int64 { return min(10*w.Rules.MaxLocks, maxUn
 
 // backoff returns the wait after so many deliveries.
 func (w *Window) backoff(deliveries int16) time.Duration {
-	const doublings = 20 // take a millisecond beyond any MaxBackoff, without an overflow
-	return min(w.Rules.Backoff<<min(deliveries-1, doublings), w.Rules.MaxBackoff)
+	return xsync.Backoff{First: w.Rules.Backoff, Max: w.Rules.MaxBackoff}.Pause(int(deliveries) - 1)
 }
 
 func (r *run) acquirable() bool { return r.State == Available && r.deadline == 0 }
