@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,6 +12,7 @@ import (
 	"ottla/internal/client"
 	"ottla/internal/client/sites"
 	mirror "ottla/internal/mirror/link"
+	"ottla/internal/words"
 )
 
 // mirror is the parent of the commands about mirrors.
@@ -93,15 +93,10 @@ func writeLines(w io.Writer, title string, lines []string) {
 
 // extent says how much a result is about.
 func extent(r *mirror.Result) string {
-	const shown = 5
-	names := strings.Join(r.Topics[:min(len(r.Topics), shown)], ", ")
-	if len(r.Topics) > shown {
-		names += ", …"
-	}
 	if len(r.Topics) == 0 {
 		return "no topics"
 	}
-	return fmt.Sprintf("%s (%s) with %s", client.CountOf(len(r.Topics), "topic"), printable(names), client.CountOf(r.Partitions, "partition"))
+	return fmt.Sprintf("%s (%s) with %s", client.CountOf(len(r.Topics), "topic"), printable(words.List(r.Topics, 5)), client.CountOf(r.Partitions, "partition"))
 }
 
 func topicFlag(cmd *cobra.Command, topics *[]string) {

@@ -2,11 +2,11 @@ package controller
 
 import (
 	"slices"
-	"strings"
 
 	"ottla/internal/config"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
+	"ottla/internal/words"
 )
 
 // FeatureShareOrder is registered by the brokers that keep the keys of a share group in order. It is never finalized.
@@ -51,13 +51,10 @@ func ShareOrderWarnings(img *metadata.Image, self int32) []health.Finding {
 		return nil
 	}
 	slices.Sort(groups)
-	if len(groups) > maxNamed {
-		groups = append(groups[:maxNamed], "and others")
-	}
 	return []health.Finding{{
 		Code:    health.ShareOrderIgnored,
 		Message: "share groups may get the records of a key out of order from " + health.Nodes("broker", ids) + ", where Apache Kafka or an older release runs",
 		Remedy:  "upgrade or unregister those brokers, or stop the members of the groups",
-		Detail:  "groups with " + config.ShareOrder + "=key: " + strings.Join(groups, ", "),
+		Detail:  "groups with " + config.ShareOrder + "=key: " + words.List(groups, maxNamed),
 	}}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ottla/internal/facts"
+	"ottla/internal/words"
 )
 
 // count writes "1 record" or "2 records".
@@ -56,7 +57,7 @@ func list(items []string) string {
 	const named = 3
 	switch n := len(items); {
 	case n > named+1:
-		return fmt.Sprintf("%s and %d more", strings.Join(items[:named], ", "), n-named)
+		return words.List(items, named)
 	case n > 1:
 		return strings.Join(items[:n-1], ", ") + " and " + items[n-1]
 	}

@@ -1,9 +1,10 @@
 package health
 
 import (
-	"fmt"
 	"slices"
 	"strings"
+
+	"ottla/internal/words"
 )
 
 // Finding is one problem or warning. Only Topics and Detail hold names of topics.
@@ -29,10 +30,8 @@ const maxNames = 5
 // String states the finding in one sentence and its remedy in another, followed by the code.
 func (f Finding) String() string {
 	text := f.Message
-	if more := len(f.Topics) - maxNames; more > 0 {
-		text += fmt.Sprintf(" (%s and %d more)", strings.Join(f.Topics[:maxNames], ", "), more)
-	} else if len(f.Topics) > 0 {
-		text += " (" + strings.Join(f.Topics, ", ") + ")"
+	if len(f.Topics) > 0 {
+		text += " (" + words.List(f.Topics, maxNames) + ")"
 	}
 	if f.Detail != "" {
 		text += ": " + f.Detail

@@ -7,7 +7,8 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strings"
+
+	"ottla/internal/words"
 )
 
 // File has the sections of a manifest, or Strimzi's KafkaTopic resources.
@@ -32,12 +33,7 @@ func ParseValidFiles(files []File, s Sources) (*Manifest, error) { return join(f
 
 // SetUnread names the files of a folder that were passed over. They may list topics, so a plan
 // warns of them and refuses to prune.
-func (m *Manifest) SetUnread(names []string) {
-	const shown = 5
-	if m.unread = strings.Join(names[:min(len(names), shown)], ", "); len(names) > shown {
-		m.unread += fmt.Sprintf(" and %d more", len(names)-shown)
-	}
-}
+func (m *Manifest) SetUnread(names []string) { m.unread = words.List(names, 5) }
 
 type parser func([]byte, Sources) (*Manifest, error)
 

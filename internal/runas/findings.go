@@ -2,12 +2,12 @@ package runas
 
 import (
 	"fmt"
-	"strings"
 
 	"ottla/internal/acl"
 	"ottla/internal/config"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
+	"ottla/internal/words"
 )
 
 // Findings names the settings without a user, and those whose user may not write to the target.
@@ -42,13 +42,10 @@ const maxNamed = 20
 
 func finding(code health.Code, settings []Setting, message, remedy string) health.Finding {
 	var texts []string
-	for _, s := range settings[:min(len(settings), maxNamed)] {
+	for _, s := range settings {
 		texts = append(texts, s.describe())
 	}
-	if more := len(settings) - maxNamed; more > 0 {
-		texts = append(texts, fmt.Sprintf("and %d more", more))
-	}
-	return health.Finding{Code: code, Message: message, Detail: strings.Join(texts, ", "), Remedy: remedy}
+	return health.Finding{Code: code, Message: message, Detail: words.List(texts, maxNamed), Remedy: remedy}
 }
 
 func (s Setting) describe() string {

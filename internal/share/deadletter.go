@@ -19,6 +19,7 @@ import (
 	"ottla/internal/runas"
 	"ottla/internal/service"
 	"ottla/internal/share/inflight"
+	"ottla/internal/words"
 	"ottla/internal/xsync"
 )
 
@@ -98,10 +99,7 @@ func (m *Manager) Warnings() []health.Finding {
 	if w.Topics = slices.Compact(slices.Sorted(slices.Values(w.Topics))); len(w.Topics) == 0 {
 		return nil
 	}
-	texts := slices.Sorted(maps.Values(causes))
-	if more := len(texts) - maxNamedGroups; more > 0 {
-		texts = append(texts[:maxNamedGroups], fmt.Sprintf("further groups, which the log names: %d", more))
-	}
+	texts := words.Lines(slices.Sorted(maps.Values(causes)), maxNamedGroups, "further groups, which the log names: %d")
 	w.Detail = strings.Join(texts, "; ")
 	return []health.Finding{w}
 }

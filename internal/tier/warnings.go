@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/controller"
 	"ottla/internal/health"
+	"ottla/internal/words"
 )
 
 // longUploadLag is the wait of a closed segment from which health warns.
@@ -67,10 +68,7 @@ func (s symptoms) warnings(node int32) (warnings []health.Finding) {
 	if len(s.uploads) > 0 {
 		add(health.UploadsFailing, fmt.Sprintf("uploads fail for %d of this broker's partitions, such as %s", len(s.uploads), slices.Min(s.uploads)))
 	}
-	losses := slices.Sorted(slices.Values(s.losses))
-	if more := len(losses) - maxProblems; more > 0 {
-		losses = append(losses[:maxProblems], fmt.Sprintf("further partitions that have lost records: %d", more))
-	}
+	losses := words.Lines(slices.Sorted(slices.Values(s.losses)), maxProblems, "further partitions that have lost records: %d")
 	add(health.BucketRecordsLost, losses...)
 	late := slices.DeleteFunc(slices.Sorted(maps.Keys(s.lags)), func(topic string) bool { return s.lags[topic] <= longUploadLag })
 	if len(late) > 0 {

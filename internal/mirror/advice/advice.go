@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/mirror/link"
+	"ottla/internal/words"
 )
 
 // Code is the kind of a Step. Scripts rely on it.
@@ -145,13 +146,7 @@ func isReadOnly(t *link.Topic) bool { return t.State != link.Promoted }
 func isUndoing(t *link.Topic) bool  { return t.Undoing }
 
 // list shortens names for a sentence.
-func list(names []string) string {
-	const shown = 5
-	if len(names) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
-	}
-	return strings.Join(names, ", ")
-}
+func list(names []string) string { return words.List(names, 5) }
 
 // topicFlag limits the length of a command. The next step has the other topics.
 func topicFlag(names []string) []string {

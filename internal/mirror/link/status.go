@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/words"
 )
 
 // Status is the state of a mirror. A broker knows only the partitions that it leads; Merge joins them.
@@ -198,12 +199,9 @@ const MaxLines = 20
 // Lines lists texts by the name of their subject, which is of a kind such as "topic".
 func Lines(kind string, texts map[string]string) (all []string) {
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
-		if len(all) == MaxLines {
-			return append(all, fmt.Sprintf("and %d more %ss", len(texts)-MaxLines, kind))
-		}
 		all = append(all, fmt.Sprintf("%s %.249s: %s", kind, name, texts[name]))
 	}
-	return all
+	return words.Lines(all, MaxLines, "and %d more "+kind+"s")
 }
 
 // HeldProblem is that of a topic in the phase config.Held.

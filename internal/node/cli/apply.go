@@ -22,6 +22,7 @@ import (
 	"ottla/internal/manifest"
 	"ottla/internal/node"
 	"ottla/internal/storage/logfile"
+	"ottla/internal/words"
 )
 
 const (
@@ -117,10 +118,7 @@ func (s *startManifest) apply(ctx context.Context, n node.Node, log *slog.Logger
 	}
 	s.held = slices.Compact(slices.Sorted(slices.Values(outcome.Held)))
 	n.HoldTopics(s.held)
-	problems := slices.Concat(outcome.Failed, outcome.Skipped)
-	if more := len(problems) - maxApplyWarnings; more > 0 {
-		problems = append(problems[:maxApplyWarnings], fmt.Sprintf("%d more, which 'ottla apply' shows", more))
-	}
+	problems := words.Lines(slices.Concat(outcome.Failed, outcome.Skipped), maxApplyWarnings, "%d more, which 'ottla apply' shows")
 	first := len(s.problems) == 0 // with this content of the file
 	if first {
 		for _, file := range s.replaced {

@@ -12,6 +12,7 @@ import (
 	"ottla/internal/broker"
 	"ottla/internal/cli"
 	"ottla/internal/datadir"
+	"ottla/internal/words"
 )
 
 func quorumRecover(app *cli.App) *cobra.Command {
@@ -90,5 +91,5 @@ func someOf(names []string) string {
 	if len(names) <= shown {
 		return strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("%s and %d more (--format json has all)", strings.Join(names[:shown], ", "), len(names)-shown)
+	return words.List(names, shown) + " (--format json has all)"
 }

@@ -1,0 +1,23 @@
+// Package words shortens the lists in messages, so that a message about many things stays readable.
+package words
+
+import (
+	"fmt"
+	"strings"
+)
+
+// List joins at most shown names and counts the others, as in "a, b and 3 more".
+func List(names []string, shown int) string {
+	if len(names) <= shown {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+}
+
+// Lines returns at most shown lines, and then one that counts the others by the format rest. It does not change lines.
+func Lines(lines []string, shown int, rest string) []string {
+	if len(lines) <= shown {
+		return lines
+	}
+	return append(lines[:shown:shown], fmt.Sprintf(rest, len(lines)-shown))
+}
