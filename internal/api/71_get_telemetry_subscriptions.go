@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/clientmetrics"
 	"ottla/internal/config"
 	"ottla/internal/meter"
-	"ottla/internal/telemetry"
 )
 
 // getTelemetrySubscriptions answers GetTelemetrySubscriptions, version 0 (KIP-714).
@@ -19,9 +19,9 @@ func (h *Handler) getTelemetrySubscriptions(_ context.Context, r *Request, req *
 	return h.Telemetry.Get(telemetryClient(r), req.ClientInstanceID), nil
 }
 
-func telemetryClient(r *Request) telemetry.Client {
+func telemetryClient(r *Request) clientmetrics.Client {
 	s := r.Session
-	return telemetry.Client{ID: r.Header.ClientID, Software: s.ClientSoftwareName, Version: s.ClientSoftwareVersion, Principal: r.Principal, Address: s.Peer}
+	return clientmetrics.Client{ID: r.Header.ClientID, Software: s.ClientSoftwareName, Version: s.ClientSoftwareVersion, Principal: r.Principal, Address: s.Peer}
 }
 
 // isTelemetry names the APIs that are advertised only while a subscription exists.
@@ -38,7 +38,7 @@ const clientsResource = "ottla:clients/"
 func (h *Handler) telemetryEntries(reqMeter *meter.Meter, name string) (entries []config.Entry, err error) {
 	var values []any
 	instance, clients := strings.TrimPrefix(name, clientsResource), h.Telemetry.Clients()
-	if err := reqMeter.Charge(len(clients) * meter.Size[telemetry.Client]()); err != nil {
+	if err := reqMeter.Charge(len(clients) * meter.Size[clientmetrics.Client]()); err != nil {
 		return nil, err
 	}
 	for _, c := range clients {

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/activity"
+	"ottla/internal/clientmetrics"
 	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/group"
@@ -34,7 +35,6 @@ import (
 	"ottla/internal/service"
 	"ottla/internal/share"
 	"ottla/internal/storage"
-	"ottla/internal/telemetry"
 	"ottla/internal/txn"
 	"ottla/internal/vfs"
 )
@@ -180,7 +180,7 @@ func (x *fixture) start(cfg *config.Broker) {
 		store.Close(x.epoch)
 	})
 	x.register(cfg, store, clusterID)
-	x.h.Telemetry = telemetry.New(cfg.TelemetryMaxBytes, record.NewCodecs(), func() time.Duration { return 0 }, rand.New(rand.NewPCG(1, 71)))
+	x.h.Telemetry = clientmetrics.New(cfg.TelemetryMaxBytes, record.NewCodecs(), func() time.Duration { return 0 }, rand.New(rand.NewPCG(1, 71)))
 	x.h.ClusterID, x.h.Static, x.h.Config = clusterID, cfg, x.config.Load
 	x.h.Transport = raft.NewTransport(raft.TransportOptions{NodeID: 1, Log: slog.New(slog.DiscardHandler)})
 	x.h.Transport.Start(x.quorum, x.h.ClusterID)

@@ -19,6 +19,7 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/activity"
+	"ottla/internal/clientmetrics"
 	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/facts"
@@ -34,7 +35,6 @@ import (
 	"ottla/internal/service"
 	"ottla/internal/share"
 	"ottla/internal/storage"
-	"ottla/internal/telemetry"
 	"ottla/internal/txn"
 	"ottla/internal/xsync"
 )
@@ -103,7 +103,7 @@ type Handler struct {
 	// Quotas are the client quotas; nil is none. It is set before any listener serves.
 	Quotas *quota.Manager
 	// Telemetry receives the metrics of clients. It is set with Quotas.
-	Telemetry *telemetry.Receiver
+	Telemetry *clientmetrics.Receiver
 	// Activity keeps what clients do, and Metrics counts error codes. Both may be nil.
 	Activity *activity.Store
 	Metrics  *metrics.Metrics

@@ -2,11 +2,11 @@ package broker
 
 import (
 	"ottla/internal/api"
+	"ottla/internal/clientmetrics"
 	"ottla/internal/config"
 	"ottla/internal/replica"
 	"ottla/internal/replication"
 	"ottla/internal/service"
-	"ottla/internal/telemetry"
 )
 
 // initControllerHandler gives the handler what the controller listener needs. That
@@ -19,7 +19,7 @@ func (n *Node) initControllerHandler() {
 		Controller: n.controller, Cluster: n.link, Transport: n.transport, Services: n.router,
 		Authorizer: n.security.Authorizer, Identify: n.security.Identify, CheckSecurity: n.security.Check, Quotas: n.quotas,
 		AskBroker: n.brokers.Request, Clock: n.tellClock, WorkDir: n.env.WorkDir, Activity: n.activity, Metrics: &n.metrics,
-		Telemetry: telemetry.New(n.static.TelemetryMaxBytes, n.codecs, n.env.Elapsed, n.env.random("telemetry")),
+		Telemetry: clientmetrics.New(n.static.TelemetryMaxBytes, n.codecs, n.env.Elapsed, n.env.random("telemetry")),
 	}
 }
 

@@ -6,11 +6,11 @@ import (
 	"strconv"
 	"strings"
 
+	"ottla/internal/clientmetrics"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/pattern"
 	"ottla/internal/protocol"
-	"ottla/internal/telemetry"
 )
 
 // matchKey is the config with the patterns that select a subscription's clients.
@@ -102,5 +102,5 @@ func validMatch(value string) error {
 // expression within the bounds of package pattern.
 func validClientMatch(match string) bool {
 	parts := strings.Split(match, "=")
-	return len(parts) == 2 && telemetry.IsSelector(strings.TrimSpace(parts[0])) && pattern.CheckJava(strings.TrimSpace(parts[1])) == nil
+	return len(parts) == 2 && clientmetrics.IsSelector(strings.TrimSpace(parts[0])) && pattern.CheckJava(strings.TrimSpace(parts[1])) == nil
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"ottla/internal/telemetry"
+	"ottla/internal/clientmetrics"
 )
 
 // maxClientsBytes is the number of bytes of a scrape for the accounts of quotas, and
@@ -33,8 +33,8 @@ func (s *scrape) pushed() {
 	for _, c := range s.Telemetry.Clients() {
 		for _, p := range c.Points {
 			s.within(&budget, &s.omitted.clients, func() {
-				all := append([]telemetry.Label{{Name: "client_id", Value: c.ID}, {Name: "client_instance_id", Value: c.Instance}, {Name: "metric", Value: p.Name}}, p.Labels...)
-				slices.SortFunc(all, func(x, y telemetry.Label) int { return strings.Compare(x.Name, y.Name) })
+				all := append([]clientmetrics.Label{{Name: "client_id", Value: c.ID}, {Name: "client_instance_id", Value: c.Instance}, {Name: "metric", Value: p.Name}}, p.Labels...)
+				slices.SortFunc(all, func(x, y clientmetrics.Label) int { return strings.Compare(x.Name, y.Name) })
 				var labels []string
 				for _, l := range all {
 					labels = append(labels, l.Name, l.Value)

@@ -11,15 +11,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"ottla/internal/clientmetrics"
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
-	"ottla/internal/telemetry"
 )
 
 // subscribed returns a receiver that wants all metrics.
-func subscribed(t *testing.T) *telemetry.Receiver {
+func subscribed(t *testing.T) *clientmetrics.Receiver {
 	t.Helper()
 	img, delta, err := metadata.Empty().Apply([]metadata.Message{
 		&metadata.ConfigRecord{ResourceType: metadata.ResourceClientMetrics, ResourceName: "s", Name: "metrics", Value: new("*")},
@@ -27,7 +27,7 @@ func subscribed(t *testing.T) *telemetry.Receiver {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := telemetry.New(1<<20, record.NewCodecs(), func() time.Duration { return 0 }, rand.New(rand.NewPCG(1, 2)))
+	r := clientmetrics.New(1<<20, record.NewCodecs(), func() time.Duration { return 0 }, rand.New(rand.NewPCG(1, 2)))
 	r.Follow(img, delta)
 	return r
 }
@@ -51,7 +51,7 @@ func TestPushedMetricsAreBounded(t *testing.T) {
 	for clients, omits := range map[int]bool{1: false, 10: true} {
 		r := subscribed(t)
 		for i := range clients {
-			c := telemetry.Client{ID: fmt.Sprintf("%0250d", i)}
+			c := clientmetrics.Client{ID: fmt.Sprintf("%0250d", i)}
 			sub := r.Get(c, metadata.UUID{})
 			if code := r.Push(c, &kmsg.PushTelemetryRequest{ClientInstanceID: sub.ClientInstanceID, SubscriptionID: sub.SubscriptionID, Metrics: payload}); code != protocol.None {
 				t.Fatal(code)

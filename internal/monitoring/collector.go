@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ottla/internal/budgets"
+	"ottla/internal/clientmetrics"
 	"ottla/internal/controller"
 	"ottla/internal/delay"
 	"ottla/internal/facts"
@@ -23,7 +24,6 @@ import (
 	"ottla/internal/security"
 	"ottla/internal/share"
 	"ottla/internal/storage"
-	"ottla/internal/telemetry"
 	"ottla/internal/tier"
 	"ottla/internal/txn"
 	"ottla/internal/xsync"
@@ -78,7 +78,7 @@ type Node struct {
 	Delays    *delay.Service
 	Mirrors   *mirror.Service
 	Quotas    *quota.Manager
-	Telemetry *telemetry.Receiver
+	Telemetry *clientmetrics.Receiver
 	// Now is the wall clock.
 	Now func() time.Time
 	// PartitionsMax is ottla.metrics.partitions.max. Above this partition count,

@@ -1,11 +1,11 @@
-// Package telemetry collects the metrics that clients push to a broker (KIP-714).
+// Package clientmetrics collects the metrics that clients push to a broker (KIP-714).
 //
 // Subscriptions are configs of the resource type client-metrics. A client asks one
 // broker which of its metrics are wanted, and then pushes them in OpenTelemetry's
 // format. The broker keeps the last push of each client.
 //
 // Start reading at Receiver.
-package telemetry
+package clientmetrics
 
 import (
 	"container/list"
