@@ -1,6 +1,6 @@
 // Package service is what a broker offers its services: requests between nodes, and one reader
-// and one writer of records. Package broker has the list of services, and ARCHITECTURE.md shows
-// how to add one.
+// and one writer of records. Package broker has the list of services, and
+// docs/development/packages.md shows how to add one.
 //
 // Start reading at Host, then router.go.
 package service

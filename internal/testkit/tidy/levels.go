@@ -11,6 +11,9 @@ import (
 // Module is the path of the checked module.
 const Module = "ottla"
 
+// packagesPage has the table of packages.
+const packagesPage = "docs/development/packages.md"
+
 // clientSide is the level of the packages that are plain Kafka clients. They may
 // import only the packages in forClients and each other, so that they can run
 // without a node. A package must not import the package whose folder it is in, except
@@ -25,17 +28,17 @@ var forClients = []string{
 	"internal/protocol", "internal/config", "internal/record", "internal/pattern", "internal/acl", "internal/health", "internal/facts", "internal/metadata",
 	"internal/security", "internal/textfile", "internal/metrics", "internal/placement", "internal/xsync", "internal/delay/header", "internal/dial",
 	"internal/mirror/link", "internal/mirror/advice", "internal/topicrule", "internal/budgets", "internal/former", "internal/timetext",
-	"internal/objstore", "internal/vfs", "internal/diagnosis",
+	"internal/objstore", "internal/vfs", "internal/diagnosis", "internal/words",
 }
 
-// row matches a line of the table of packages in ARCHITECTURE.md:
-// | 2 | `internal/storage` | … |
+// row matches a line of the table of packages in packagesPage:
+// | 3 | `internal/storage` | … |
 var row = regexp.MustCompile("(?m)^\\| *(\\d+|client|test) *\\| *`([^`]+)` *\\|")
 
 // ParseLevels reads the table of packages: folder → level.
-func ParseLevels(architecture string) map[string]int {
+func ParseLevels(page string) map[string]int {
 	levels := map[string]int{}
-	for _, match := range row.FindAllStringSubmatch(architecture, -1) {
+	for _, match := range row.FindAllStringSubmatch(page, -1) {
 		switch match[1] {
 		case "client":
 			levels[match[2]] = clientSide
@@ -55,12 +58,12 @@ func Levels(sources []Source, levels map[string]int) []Finding {
 	var found []Finding
 	for _, pkg := range Packages(sources) {
 		if _, ok := levels[pkg]; !ok {
-			found = append(found, Finding{pkg, "no row in the table of packages in ARCHITECTURE.md: add one with its level"})
+			found = append(found, Finding{pkg, "no row in the table of packages in " + packagesPage + ": add one with its level"})
 		}
 	}
 	for pkg := range levels {
 		if !hasCode(sources, pkg) {
-			found = append(found, Finding{pkg, "a row in ARCHITECTURE.md but no code: add a package together with its code"})
+			found = append(found, Finding{pkg, "a row in " + packagesPage + " but no code: add a package together with its code"})
 		}
 	}
 	for _, s := range sources {
@@ -122,7 +125,7 @@ func mayImport(from int, to string, level int) bool {
 		}
 		return false
 	case level == clientSide:
-		return from >= 9
+		return from >= 10
 	default:
 		return level < from
 	}

@@ -28,7 +28,7 @@ type Rule struct {
 }
 
 // Rules are the rules that need only the source. Levels checks the imports,
-// which also needs ARCHITECTURE.md. Endpoints checks the APIs.
+// which also needs the table of packages. Endpoints checks the APIs.
 var Rules = []Rule{
 	{"outside", "a node uses the outside world only through Env, so that a simulation can replace it", eachFile(outside)},
 	{"package comment", "a reader must find out what a package is and where to start", packageComments},

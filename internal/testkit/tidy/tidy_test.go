@@ -35,7 +35,7 @@ func TestRules(t *testing.T) {
 }
 
 func TestLevels(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "ARCHITECTURE.md"))
+	text, err := os.ReadFile(filepath.Join(root, packagesPage))
 	if err != nil {
 		t.Fatal(err)
 	}
