@@ -131,7 +131,7 @@ type refusedItem struct {
 
 type refusedItems []refusedItem
 
-// appendTo appends the answers to a list of a response, until the meter fails.
+// appendTo adds an answer for each refused item to a list in the response. It stops when the request has used up its meter.
 func (items refusedItems) appendTo(m *meter.Meter, list reflect.Value) {
 	for _, refused := range items {
 		// The list grows by doubling, and the message is encoded for each item.

@@ -119,7 +119,7 @@ func (s *search) summary(page client.Page[*message], read int) string {
 		text += fmt.Sprintf("; %d of those read do not fit the decoder", s.decoder.misfits)
 	}
 	if s.filter.failures > 0 {
-		text += fmt.Sprintf("; the expression could not be evaluated for %d: %v", s.filter.failures, s.filter.failure)
+		text += fmt.Sprintf("; the expression could not be evaluated for %s: %v", client.CountOf(s.filter.failures, "record"), s.filter.failure)
 	}
 	if page.Stopped {
 		text += fmt.Sprintf("; stopped after %v: the next page continues the search", searchTime)

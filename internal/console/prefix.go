@@ -51,7 +51,8 @@ func redirect(w http.ResponseWriter, r *http.Request, url string) {
 	http.Redirect(w, r, prefixOf(r)+url, http.StatusSeeOther)
 }
 
-// BarePath is Path without its last slash. Mount Home there: the redirect of http.ServeMux knows no prefix.
+// BarePath is Path without its last slash. The server must register the handler Home for it. Otherwise http.ServeMux
+// would redirect to Path by itself, and leave out the prefix of a reverse proxy.
 const BarePath = "/console"
 
 // Home returns a handler that sends a browser to the first page.

@@ -29,7 +29,7 @@ func (s *scrape) bucket(b *health.Bucket, c tier.Counters) {
 	}
 }
 
-// remote emits the series of KIP-405 and KIP-963, of one topic or of all.
+// remote emits the series that Kafka has for tiered storage (KIP-405, KIP-963), for one topic or for all.
 func (s *scrape) remote(use health.BucketUse, t tier.Traffic, labels ...string) {
 	const kafka = "kafka_server_brokertopicmetrics_"
 	s.counter(kafka+"remotecopybytes_total", "Bytes uploaded to the bucket.", t.Copy.Bytes, labels...)

@@ -25,7 +25,7 @@ func (m *Manager) emptiedWarnings(node int32) []health.Finding {
 	return []health.Finding{{
 		Code:    health.PartitionsEmptied,
 		Node:    &node,
-		Message: fmt.Sprintf("broker %d has begun partitions empty whose folders were missing after a crash", node),
+		Message: fmt.Sprintf("after a crash, broker %d did not find the folders of some partitions, so these partitions are now empty", node),
 		Topics:  topics,
 		Remedy:  "unless these topics were just created again, stop the node and put the folders back. A restart ends this warning",
 	}}

@@ -49,7 +49,7 @@ func (n *Node) claimsOfGroups(ctx context.Context, p *Person, name string) (Clai
 	for source, token := range silent {
 		if HasGroups(claims, name) || HasGroups(found, name) && o.isFresh(token) {
 			o.wrongSources.Store(source, true)
-			n.env.Log.Warn(config.SSOGroupsSources+" names a token that lacks the groups, so this node ignores that entry", "token", source, "client", client)
+			n.env.Log.Warn(config.SSOGroupsSources+" lists a kind of token that came without the groups of a person who has groups, so this node ignores that entry of the setting", "token", source, "client", client)
 		}
 	}
 	// The sender chooses its tokens, and must not gain by keeping one back.

@@ -62,7 +62,7 @@ func newUsers(img *metadata.Image, tokenKey config.Secret, tokenGroups acl.Group
 	return u
 }
 
-// onlyUser returns the users of a cluster that has one credential.
+// onlyUser returns a set of users that consists of c alone. A listener uses it before the node has the metadata.
 func onlyUser(c *Credential) (*users, error) {
 	img, _, err := metadata.Empty().Apply([]metadata.Message{c}, 0, 0)
 	if err != nil {

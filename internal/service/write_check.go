@@ -134,9 +134,9 @@ func (c *WriteCheck) exempt(refusal error, applies checks, p *replica.Partition,
 	case checkReadable(p, batch) != nil || !c.OnlyWithdraw(batch.Records(c.Codecs)):
 		return refusal
 	case len(batch) > maxWithdrawalBytes*int(batch.Count()):
-		return protocol.Errorf(protocol.PolicyViolation, "A storage quota is reached, and only a cancel of at most %d bytes passes it: leave out its value.", maxWithdrawalBytes)
+		return protocol.Errorf(protocol.PolicyViolation, "A storage quota is reached. A record that cancels a delayed record is still accepted, but only with at most %d bytes: send it without a value.", maxWithdrawalBytes)
 	case !c.AdmitWithdrawal(p, len(batch)): // the room grows again, and clients retry this code as for a full disk
-		return protocol.Errorf(protocol.KafkaStorageError, "A storage quota is reached, and far more cancels have passed it than records were pending: send this one again later.")
+		return protocol.Errorf(protocol.KafkaStorageError, "A storage quota is reached, and the topic has already accepted far more cancellations than it had delayed records: send this one again later.")
 	}
 	return nil
 }

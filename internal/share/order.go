@@ -14,6 +14,8 @@ import (
 // A group with ottla.share.order=key reads each record batch twice or more: once ahead of the
 // deliveries for its keys, and again for each fetch that acquires some of its records. The
 // rule itself is in inflight/order.go.
+//
+// The callers of the methods of partition and source in this file hold partition.mu.
 
 const (
 	// keyReadBytes is how much of the log one try of a fetch reads for keys.

@@ -14,7 +14,7 @@ import (
 
 // warningCommands has the commands that give each code.
 var warningCommands = map[client.WarningCode]string{
-	client.RecordsDeleted:        "topic delete, topic trim, topic config, config broker, apply, produce, copy, restore, mirror reverse, mirror failover",
+	client.RecordsDeleted:        "topic delete, topic trim, topic config, config broker, apply, produce, copy, restore, mirror reverse, mirror failover, mirror resume",
 	client.RecordsCompacted:      "topic config, config broker, apply",
 	client.RecordsLost:           "cluster elect, quorum recover, restore, bucket adopt, mirror failover, mirror resume, mirror delete",
 	client.RecordsSkipped:        "group reset-offsets, group config",

@@ -152,7 +152,7 @@ func TestActions(t *testing.T) {
 	b.expect(`POST do/produce name=orders&key=bob&schema=latest&value={"n":2}`, 200)
 	b.expect("GET topic?name=orders", 200, "2 shown", "9007199254740993", "h header, text 1 h header, text 2", `AVRO schema 1 { "n": 2 }`)
 	b.expect("GET topic?name=orders&where=record.value.n==2", 200, "1 shown, 2 read", "bob", "!ann")
-	b.expect("GET topic?name=orders&where=record.value.m==2", 200, `could not be evaluated for 2: there is no field "m"`)
+	b.expect("GET topic?name=orders&where=record.value.m==2", 200, `could not be evaluated for 2 records: there is no field "m"`)
 	b.expect("GET topic?name=orders&partition=0&offset=0:1", 200, "1 shown, 1 read")
 	b.expect("GET download?name=orders&header=h=2", 200, `"key":"ann","value":{"n":9007199254740993}`, "!bob")
 	b.expect("GET download?name=orders&offset=1&format=csv", 200, `,bob,"{""n"":2}",[]`)
