@@ -89,7 +89,7 @@ func (k *checker) run(ctx context.Context) (*checked, error) {
 		k.next = k.o.Elapsed() + k.retry
 	}
 	if before := k.result.Swap(result); result.fault != nil && (before == nil || before.fault == nil) {
-		k.o.Log.Warn("the check of the bucket has found a fault; what a replica has is uploaded again", "error", result.fault)
+		k.o.Log.Warn("the check of the bucket has found a missing or damaged object; records that a replica still has are uploaded again", "error", result.fault)
 	}
 	k.failure.Store(nil)
 	return result, nil

@@ -81,7 +81,7 @@ func (w *writer) keepIfLost(ctx context.Context, img *metadata.Image, next *stat
 		return err
 	}
 	if err = w.changeKept(ctx, entry); err == nil {
-		w.o.Log.Warn("topics have lost records, so the last restore point that has them is set aside", "topics", entry.Topics, "remedy", entry.remedy())
+		w.o.Log.Warn("topics have lost records, so the last restore point that has them is set aside and does not expire", "topics", entry.Topics, "remedy", entry.remedy())
 	}
 	return err
 }

@@ -102,8 +102,8 @@ func (l *leadership) maintain(ctx context.Context) {
 		if err == nil || errors.Is(err, tier.ErrTooEarly) || errors.Is(err, tier.ErrNoMarker) || l.catalog.Shared() != nil || ctx.Err() != nil {
 			pause = interval
 		} else {
-			l.o.Log.Warn("the bucket is not checked, or expired restore points are not deleted yet", "error", err)
-			pause = min(2*max(pause, interval), overdue*interval)
+			l.o.Log.Warn("the periodic upkeep of the bucket has failed, so its objects may be unchecked and expired restore points may stay; it is tried again", "error", err)
+			pause = xsync.Backoff{First: 2 * interval, Max: overdue * interval}.After(pause)
 		}
 	}
 }

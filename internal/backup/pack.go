@@ -92,7 +92,7 @@ func (p *packer) begin(j *job) (err error) {
 	}
 	j.log, j.from = j.partition.Log(), j.Tail
 	if j.Start < j.Tail && !j.Head.in(j.log, j.End) {
-		return errors.New("the bucket still has records that the leader has not")
+		return errors.New("the bucket still has records that the partition's leader lacks")
 	}
 	if j.Packed.Offset > j.Tail && j.Packed.in(j.log, j.End) {
 		j.from = j.Packed.Offset

@@ -152,7 +152,7 @@ func (l *leadership) reportAsides(points *health.Points, result *checked) (warni
 		for _, k := range (*kept)[:min(len(*kept), maxListed)] {
 			add(k.Point.String(), health.Finding{
 				Code:    health.PointSetAside,
-				Message: "the restore point of " + k.Point.UTC().Format(timeFormat) + " is set aside, because it has records that topics have lost",
+				Message: "topics have lost records that the restore point of " + k.Point.UTC().Format(timeFormat) + " still has, so that point is set aside and does not expire",
 				Topics:  k.Topics, Remedy: k.remedy(),
 			})
 		}
@@ -161,14 +161,14 @@ func (l *leadership) reportAsides(points *health.Points, result *checked) (warni
 	for _, h := range asides[:min(len(asides), maxListed)] {
 		add(extent.AsideName(h), health.Finding{
 			Code:    health.HistorySetAside,
-			Message: fmt.Sprintf("another history of %s-%d is set aside in the bucket, with the offsets %d to %d", h.Topic, h.Partition, h.Start, h.End-1),
+			Message: fmt.Sprintf("%s-%d has lost records that the bucket still has, so a copy with the offsets %d to %d is set aside there until you delete it", h.Topic, h.Partition, h.Start, h.End-1),
 			Remedy:  tier.AsideRemedy(extent.AsideName(h)),
 		})
 	}
 	if more := len(asides) - maxListed; more > 0 {
 		warnings = append(warnings, health.Finding{
 			Code:    health.HistorySetAside,
-			Message: fmt.Sprintf("further histories that are set aside: %d", more), Remedy: "'ottla bucket points' lists them",
+			Message: fmt.Sprintf("further copies of lost records that are set aside in the bucket: %d", more), Remedy: "'ottla bucket points' lists them",
 		})
 	}
 	return warnings

@@ -150,7 +150,7 @@ func TestPointWithLostRecordsIsSetAsideUntilItIsDeleted(t *testing.T) {
 				r.send(1)
 				elapse(time.Second)
 			}
-			advice := r.awaitAdvice("because it has records that topics have lost (t)")
+			advice := r.awaitAdvice("so that point is set aside and does not expire (t)")
 			name, _ := point.ParseName(r.described().Points.SetAside[0])
 			if !strings.Contains(advice, "--topic t --at "+name.UTC().Format("2006-01-02T15:04:05.000Z")) || !slices.Contains(r.points(), name) {
 				t.Fatalf("%s; the points are %v", advice, r.points())

@@ -88,7 +88,7 @@ func (r *tierRig) command(action string, names ...string) error {
 // awaitAside returns the name of the only history that is set aside, and the values that it has.
 func (r *tierRig) awaitAside() (name string, values []string) {
 	r.Helper()
-	r.awaitAdvice("another history of t-0")
+	r.awaitAdvice("t-0 has lost records that the bucket still has")
 	names := r.described().Points.SetAside
 	name = names[len(names)-1]
 	r.awaitAdvice("'ottla bucket delete --set-aside " + name + " --execute'")

@@ -210,7 +210,7 @@ func TestDeposedLeaderDeliversNoCancelledRecord(t *testing.T) {
 		// The new leader has nothing to deliver, so it takes no producer epoch that would fence the old one.
 		r.await("a refused delivery of the old leader", func() bool {
 			old := r.nodes[1].delays.Describe()["later"][0]
-			return old != nil && strings.Contains(old.Obstacle, "the checkpoint is not written")
+			return old != nil && strings.Contains(old.Obstacle, "the progress of the delivery cannot be saved")
 		})
 		r.send("second")
 		r.net.HealAll()

@@ -190,6 +190,6 @@ func TestFolderIsMissingAfterACrash(t *testing.T) {
 		c.kill(1)
 		c.withoutFolder(1)
 		c.start(1)
-		c.awaitWarning(1, "folders were missing")
+		c.awaitWarning(1, "did not find the folders")
 	})
 }

@@ -139,7 +139,7 @@ func TestCopiedRightsThatAreTooManyToNarrowRefuseTheTopic(t *testing.T) {
 		create := func() (kadm.CreateTopicResponse, error) {
 			return kadm.NewClient(b.admin).CreateTopic(t.Context(), 1, 1, nil, "other")
 		}
-		if r, err := create(); !strings.Contains(r.ErrMessage, "too many to narrow") {
+		if r, err := create(); !strings.Contains(r.ErrMessage, "too many of them to restrict") {
 			t.Fatal(r, err)
 		}
 		b.command(mirrors.Command{Action: mirrors.Create, Replace: true, Settings: &mirrors.Settings{From: a.addrs(), ACLs: true, Topics: []string{"t*"}}})

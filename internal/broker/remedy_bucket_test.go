@@ -387,7 +387,7 @@ func TestHistoriesThatHealthOnlyCountsAreInTheBucket(t *testing.T) {
 			r.world(1).must(extent.WriteAside(t.Context(), r.root(), &h))
 		}
 		r.loseFolders(metadata.TierTopic) // the new catalog takes them
-		r.awaitAdvice("further histories that are set aside: 1. 'ottla bucket points' lists them")
+		r.awaitAdvice("further copies of lost records that are set aside in the bucket: 1. 'ottla bucket points' lists them")
 		r.awaitCheck() // the catalog may be rebuilt before each broker has found its new marker
 		named := r.described().Points.SetAside
 		for _, key := range r.keys(extent.Asides) {

@@ -60,6 +60,6 @@ func (c *Controller) bootstrap() {
 		return outcome[struct{}]{}, nil
 	})
 	if err != nil && !errors.Is(err, protocol.NotController) {
-		c.o.Log.Warn("the first metadata records wait for the next request", "error", err)
+		c.o.Log.Warn("the controller could not write its first metadata records; it tries again with the next request", "error", err)
 	}
 }

@@ -116,7 +116,7 @@ func (c *Controller) grow(ctx context.Context, topic string) {
 	})
 	switch {
 	case err == nil && changes > 0:
-		c.o.Log.Info("a topic grows towards its target of replicas and min.insync.replicas", "topic", topic)
+		c.o.Log.Info("a topic that was created with too few brokers gets more of its replicas, or a higher min.insync.replicas", "topic", topic)
 	case err != nil && !errors.Is(err, protocol.NotController) && ctx.Err() == nil:
 		c.o.Log.Warn("a topic cannot grow", "topic", topic, "error", err)
 		c.wakeGrowth()

@@ -38,7 +38,7 @@ func withNarrowedACLs(v *view, records []metadata.Message, creator string) ([]me
 		}
 		out, err := changeMirror(v, c)
 		if records = append(out.records, records...); errors.Is(err, protocol.PolicyViolation) || len(records) > maxRecordsPerBatch {
-			return nil, protocol.Errorf(protocol.PolicyViolation, "The ACLs of the mirror %s would open the new topic, and are too many to narrow at once. "+
+			return nil, protocol.Errorf(protocol.PolicyViolation, "The ACLs of the mirror %s would give access to the new topic, and there are too many of them to restrict in one change. "+
 				"Select its topics with 'ottla mirror create %[1]s --replace --topic PREFIX*' first.", mirror)
 		} else if err != nil {
 			return nil, err

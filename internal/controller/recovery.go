@@ -42,7 +42,7 @@ func Recover(img *metadata.Image, survivor int32, lost []int32) (*Recovery, erro
 		case *metadata.PartitionRecord:
 			name := fmt.Sprint(img.TopicByID(m.TopicID).Name, "-", m.PartitionID)
 			if max(m.LeaderEpoch, m.PartitionEpoch) > math.MaxInt32-2*raft.EpochGap {
-				return nil, fmt.Errorf("the epochs of %s are too high for another recovery", name)
+				return nil, fmt.Errorf("a recovery of the quorum must raise the epochs of %s, but they are too close to their maximum", name)
 			}
 			m.LeaderEpoch += raft.EpochGap
 			m.PartitionEpoch += raft.EpochGap
@@ -62,7 +62,7 @@ func SkipProducerIDs(img *metadata.Image) (*metadata.ProducerIdsRecord, error) {
 		next = firstProducerIDs
 	}
 	if next > math.MaxInt64-2*producerIDGap {
-		return nil, fmt.Errorf("the producer id %d is too high for another recovery", next)
+		return nil, fmt.Errorf("a recovery of the quorum must skip some producer ids, but the next id, %d, is too close to the maximum", next)
 	}
 	return &metadata.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: next + producerIDGap}, nil
 }

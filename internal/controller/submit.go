@@ -230,14 +230,14 @@ func (c *Controller) propose(epoch int32, records []metadata.Message) (done <-ch
 func (c *Controller) proposeBatch(epoch int32, records []metadata.Message) (done <-chan error, err error) {
 	level := c.tip.MetadataVersion()
 	if records, err = metadata.AtLevel(records, level); err != nil {
-		return nil, fmt.Errorf("decided records cannot be written at metadata.version %d: %w", level, err)
+		return nil, fmt.Errorf("the controller's change cannot be written at metadata.version %d: %w", level, err)
 	}
 	// Apply first. Invalid records must not reach the log, where they would stop every
 	// node.
 	next, _, err := c.tip.Apply(records, c.tip.Offset+int64(len(records)), epoch)
 	if err != nil {
-		c.o.Log.Error("a decision does not fit the metadata that it was made on", "error", err)
-		return nil, fmt.Errorf("decided records do not apply: %w", err)
+		c.o.Log.Error("the controller has made a change that does not fit the current metadata, and drops it; this is a bug", "error", err)
+		return nil, fmt.Errorf("the controller's change does not fit the current metadata, and was not made: %w", err)
 	}
 	last, done := c.quorum.Propose(epoch, level, records)
 	select {

@@ -105,7 +105,7 @@ func (r *blockReader) load() error {
 		r.next, r.started = int(binary.BigEndian.Uint32(first[:])), true
 	}
 	if r.next <= 0 || r.next > 2*r.size { // compression may add a little
-		return fmt.Errorf("a block has the length %d", r.next)
+		return fmt.Errorf("a temporary file of delayed records is damaged: it has a block with the impossible length %d", r.next)
 	}
 	stored, n := r.buf, r.next+checksumLen
 	if r.codec != record.None || cap(stored) < n+lengthLen {

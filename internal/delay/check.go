@@ -69,7 +69,7 @@ func (c *check) one(r *record.Record) error {
 	case err != nil || v.Cancels:
 		return err
 	case v.Checkpoint != nil:
-		return errors.New("the record is the checkpoint of a leader, and must not be copied")
+		return errors.New("the record is one in which a delay topic notes its own progress, and must not be copied")
 	case v.Skip != nil:
 		return c.skip(v.Skip)
 	case c.noTarget != nil:
@@ -86,7 +86,7 @@ func (c *check) one(r *record.Record) error {
 // skip lets only an operator delete the record of another producer.
 func (c *check) skip(p *header.Place) error {
 	if p.TopicID != metadata.FormatUUID(c.from.TopicID) {
-		return errors.New("the record skips one of another topic, and must not be copied")
+		return errors.New("the record tells another delay topic to skip a record, and must not be copied to this topic")
 	}
 	if !c.mayDelete() {
 		return errors.New("skipping a record needs the right to delete the topic's records")

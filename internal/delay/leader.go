@@ -133,7 +133,7 @@ func (l *leader) permittedTarget(name string) (*target, error) {
 	tp := l.partition.TopicPartition()
 	setting := runas.Find(l.host.Image(), metadata.ResourceTopic, tp.Topic)
 	if setting.Target != name {
-		return nil, errors.New("the target is being changed")
+		return nil, errors.New("the config that names the target topic is being changed")
 	}
 	writer := l.host.Writes.WriterFor(service.Delivery, setting.Caller())
 	if err := l.host.Writes.Require(&writer, acl.Write, name); err != nil {
@@ -196,7 +196,7 @@ func (l *leader) read(ctx context.Context, until int64) error {
 			err = l.apply(batch, memory)
 		}
 		if err != nil {
-			return fmt.Errorf("reading stands at offset %d: %w", b.seen, err)
+			return fmt.Errorf("the delay topic cannot be read beyond offset %d: %w", b.seen, err)
 		}
 	}
 	b.seen = max(b.seen, until)

@@ -93,7 +93,7 @@ func (p *producer) commit(ctx context.Context, to *target, t *taken) error {
 		return err
 	}
 	if err := p.writeCheckpoint(ctx, to, t); err != nil {
-		return fmt.Errorf("the checkpoint is not written: %w", err)
+		return fmt.Errorf("the progress of the delivery cannot be saved: %w", err)
 	}
 	if err := p.writeRecords(ctx, to, t.entries); err != nil {
 		return notTaken(to, t, err)

@@ -168,7 +168,7 @@ func (p *aclPlan) addTo(v view, c *controller.MirrorChange) {
 	}
 }
 
-var errACLs = errors.New("not all ACLs are followed")
+var errACLs = errors.New("not all ACLs of the source are copied")
 
 func (p *aclPlan) obstacle() error {
 	if len(p.obstacles) == 0 {

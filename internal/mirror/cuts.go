@@ -290,7 +290,7 @@ func (k *cutKeeper) store(ctx context.Context, v view, cut *link.ConsistentCut) 
 	same := last != nil && encode(last.Topics) == encode(cut.Topics) && encode(last.Groups) == encode(cut.Groups) && slices.Equal(last.Recreated, cut.Recreated)
 	if !same || v.floors == nil || cut.AtMs-k.writtenMs >= floorInterval.Milliseconds() {
 		if err := k.writeCut(ctx, cut); err != nil {
-			return fmt.Errorf("it is not stored in %s: %w", config.MirrorTopic, err)
+			return fmt.Errorf("writing the consistent cut to the topic %s has failed: %w", config.MirrorTopic, err)
 		}
 		k.writtenMs = cut.AtMs
 		if err := k.raiseFloors(ctx, cut); err != nil {

@@ -114,7 +114,7 @@ func (c *siteComparison) groupConfigs(ctx context.Context, groups *sourceGroups)
 	return s
 }
 
-var errNotServed = errors.New("it does not tell them")
+var errNotServed = errors.New("the source does not support the request for them")
 
 func (c *siteComparison) quotas(ctx context.Context) section {
 	there, err := values(nil), errNotServed

@@ -128,7 +128,7 @@ func (s *Service) awaitTurn(ctx context.Context) error {
 	return nil
 }
 
-var errRests = errors.New("the last cut has held commits back for long, so the next one waits")
+var errRests = errors.New("the last consistent cut paused transactions for a long time, so the next cut is delayed")
 
 // cutting is one cut, of topics of an image.
 type cutting struct {
@@ -187,7 +187,7 @@ func (c *cutting) findLeaders(topics []*metadata.Topic) error {
 func (c *cutting) checkUnchanged(now *metadata.Image, topics []*metadata.Topic) error {
 	for t := range now.Topics() {
 		if was := c.img.TopicByID(t.ID); was == nil || was.NumPartitions() != t.NumPartitions() {
-			return fmt.Errorf("topic %s has got partitions meanwhile", t.Name)
+			return fmt.Errorf("topic %s was given more partitions meanwhile", t.Name)
 		}
 	}
 	for _, was := range topics {
@@ -303,11 +303,11 @@ func (s *Service) releaseCommits(id string) error {
 	defer s.offers.mu.Unlock()
 	hold := s.offers.hold
 	if hold == nil || hold.id != id {
-		return errors.New("it has not held its commits back")
+		return errors.New("the broker has not paused the commits of its transactions")
 	}
 	defer hold.release()
 	if hold.check == nil {
-		return errors.New("it has not finished its commits")
+		return errors.New("the broker has not finished the commits that were running")
 	}
 	return hold.check()
 }

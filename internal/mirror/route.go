@@ -94,7 +94,7 @@ func (r *route) ready() bool {
 	switch {
 	case !r.begun || !r.current():
 	case silence > maxSilence:
-		r.fail(errors.New("the source was not asked for a while"))
+		r.fail(errors.New("the mirror has not fetched this partition from the source for a while"))
 	case committed >= r.unconfirmed:
 		return true
 	case now-r.appendedAt > commitWait:
@@ -111,7 +111,7 @@ func (r *route) begin(ctx context.Context, n *note, asked moment, sourceStart, s
 	r.p.update(func() { r.p.sourceStart, r.p.sourceEnd = sourceStart, sourceEnd })
 	switch needed := n.firstNeeded(r.p.tp.Partition, end); {
 	case sourceStart < 0 || sourceEnd < sourceStart:
-		return fmt.Errorf("the source does not know its offsets yet: it names %d to %d", sourceStart, sourceEnd)
+		return fmt.Errorf("the source does not know the partition's offsets yet: it reports the start %d and the end %d", sourceStart, sourceEnd)
 	case sourceEnd < end:
 		return stopf(link.Differs, "the source ends at offset %d, below the end here, %d: it has lost records, or was emptied", sourceEnd, end)
 	case n.onlyMarkers(r.p.tp.Partition, end, sourceStart):

@@ -61,7 +61,7 @@ func awaitGroups(ctx context.Context, v view, src *source, topics []string) (*so
 		case err == nil || away != nil && len(groups.offsets) == 0:
 			return groups, nil
 		case !xsync.Sleep(waiting, syncInterval):
-			return nil, fmt.Errorf("the groups of the old side must be set back, and the other side cannot read them: %w; see 'ottla cluster health'", err)
+			return nil, fmt.Errorf("the offsets of the old site's groups must be moved back to those in the other site, but those cannot be read: %w; see 'ottla cluster health'", err)
 		}
 	}
 }

@@ -183,7 +183,7 @@ func awaitStart(ctx context.Context, p *replica.Partition, start int64) error {
 			return err
 		}
 		if !xsync.Sleep(ctx, firstRetry/4) {
-			return errors.New("the replicas here have not confirmed it: see 'ottla cluster health'")
+			return errors.New("the replicas in this cluster have not confirmed the new start: see 'ottla cluster health'")
 		}
 	}
 }

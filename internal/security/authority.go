@@ -36,7 +36,7 @@ func ParseKeyPair(text []byte) (*KeyPair, error) {
 		return nil, err
 	}
 	if len(st.keys) != 1 || len(st.certificates) != 1 {
-		return nil, errors.New("not one private key and one certificate")
+		return nil, errors.New("exactly one private key and one certificate are needed")
 	}
 	return &KeyPair{st.keys[0], st.certificates[0], text}, nil
 }

@@ -232,5 +232,5 @@ func (c *Client) Login(ctx context.Context, nc net.Conn, addr string) (time.Dura
 			return time.Duration(resp.SessionLifetimeMillis) * time.Millisecond, err
 		}
 	}
-	return 0, errors.New("the SASL exchange does not end")
+	return 0, errors.New("the SASL login is not complete after two rounds, although no mechanism needs more")
 }

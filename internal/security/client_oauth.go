@@ -28,7 +28,7 @@ func bearerMechanism(s Settings, options map[string]string, env Env) (sasl.Mecha
 		}), nil
 	}
 	if s(tokenURL) == "" && s(config.SSOIssuer) != "" {
-		return nil, errors.New("a node cannot use the login of a person: give it one of its own by " + tokenURL)
+		return nil, errors.New("a node cannot use the login of a person: give the node a login of its own by setting " + tokenURL)
 	}
 	source, err := newTokenSource(s, options, env)
 	if err != nil {

@@ -152,7 +152,7 @@ func (s *scanner) module() (module, error) {
 		assigned := s.take("=")
 		value, valued := s.text()
 		if !named || !assigned || !valued {
-			return module{}, fmt.Errorf(`after %d options comes something else than name="value"; put names and values in quotes`, len(m.options))
+			return module{}, fmt.Errorf(`what follows the first %d options is not of the form name="value"; put names and values in quotes`, len(m.options))
 		}
 		m.options[name] = value
 	}

@@ -177,7 +177,7 @@ func toLower(name string) string {
 func toUpper(key, name string) (string, error) {
 	upper := strings.ToUpper(strings.ReplaceAll(name, "ß", "SS"))
 	if strings.ContainsFunc(upper, func(r rune) bool { return unicode.In(r, unicode.Ll, unicode.Lt) }) {
-		return "", fmt.Errorf("%s: %q has a letter without a single upper case", key, name)
+		return "", fmt.Errorf("%s: %q has a letter that becomes several letters in upper case, which Ottla does not support", key, name)
 	}
 	return upper, nil
 }

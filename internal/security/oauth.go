@@ -107,7 +107,7 @@ func (v *verifier) verify(ctx context.Context, text string) (who Identity, _ err
 	case isPerson:
 		who, err = v.identifyPerson(ctx, token, access)
 	case access != "":
-		err = errors.New("its client is not in " + config.SSOOtherClients)
+		err = errors.New("the client that it was issued to is not listed in " + config.SSOOtherClients)
 	default:
 		who.Principal = userType + name
 		who.Groups, err = v.node.groupsIn(token.all)

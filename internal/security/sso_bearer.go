@@ -73,7 +73,7 @@ func (o *SSO) Issued(claims Claims) bool {
 func (v *verifier) identifyPerson(ctx context.Context, token *signedToken, access string) (who Identity, err error) {
 	o := v.node.SSO
 	if !o.Issued(token.all) || token.Issuer != o.Issuer && token.Issuer != v.issuer {
-		return who, fmt.Errorf("it was given to a client of single sign-on, but by %.200q, which is not %s", token.Issuer, config.SSOIssuer)
+		return who, fmt.Errorf("the token is for a client of single sign-on, but its issuer %.200q is not the one in %s", token.Issuer, config.SSOIssuer)
 	}
 	p := &Person{Access: token.all, AccessToken: token.text, mayBeID: token.mayBeID(o.clientOf(token.all))}
 	if access != "" {
@@ -151,7 +151,7 @@ func (o *SSO) checkSubject(ctx context.Context, token *signedToken, p *Person) e
 	}
 	info, err := o.userinfoOf(ctx, p)
 	if err == nil && info["sub"] != token.Subject {
-		err = errors.New("the ID token has another")
+		err = errors.New("the identity provider's userinfo has a different sub")
 	}
 	if err != nil {
 		return fmt.Errorf("the sub of this access token may not be the person's name in the console (%w): send the ID token, or change %s", err, config.SSONameClaim)

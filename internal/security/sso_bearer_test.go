@@ -105,7 +105,7 @@ func TestPrincipalsOfTokens(t *testing.T) {
 		"sub is an address":    {set: bySub, access: Claims{"typ": "Bearer", "email_verified": false, "sub": "ann@example.com"}, want: "not verified"},
 		"sub of Keycloak":      {set: bySub, access: Claims{"typ": "Bearer"}, noUserinfo: true, want: "User:sso/ann" + unknown},
 		"sub is not confirmed": {set: bySub, access: Claims{}, noUserinfo: true, want: "send the ID token"},
-		"sub differs":          {set: bySub, access: Claims{"sub": "login"}, want: "the ID token has another"},
+		"sub differs":          {set: bySub, access: Claims{"sub": "login"}, want: "the identity provider's userinfo has a different sub"},
 		"sub of the ID token":  {set: bySub, id: Claims{}, access: Claims{"sub": "login"}, want: "User:sso/ann" + unknown},
 		"sub of Entra":         {set: bySub, id: Claims{"oid": "1", "ver": "2.0"}, want: "for Entra to oid"},
 

@@ -65,7 +65,7 @@ func (n *Node) claimsOfGroups(ctx context.Context, p *Person, name string) (Clai
 	case err != nil:
 		return nil, err
 	case !o.listsGroups(inUserinfo):
-		return nil, errors.New("the userinfo endpoint lacks it too")
+		return nil, errors.New("neither the tokens nor the userinfo endpoint have the claim with the groups")
 	}
 	o.history.add(loginKind(client, claims), false, o.Now())
 	return claims, nil

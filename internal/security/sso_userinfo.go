@@ -92,7 +92,7 @@ func (c *userinfoCache) entry(token string, now time.Time) (_ *userinfoAnswer, i
 func (o *SSO) userinfoOf(ctx context.Context, p *Person) (claims Claims, _ error) {
 	// A provider may filter the groups by client. A person could then escape a denial with the token of another application.
 	if p.anyClient && !o.sameUserinfo {
-		return nil, fmt.Errorf("the access token could be another client's: set %s=true on the nodes if that is true of your provider", config.SSOUserinfoSame)
+		return nil, fmt.Errorf("the access token could be another client's: if your provider's userinfo is the same for all clients, set %s=true on the nodes", config.SSOUserinfoSame)
 	}
 	a, isNew := o.userinfo.entry(p.AccessToken, o.Now())
 	if isNew {
@@ -115,7 +115,7 @@ func (o *SSO) askUserinfo(ctx context.Context, token string) (text json.RawMessa
 	case o.userinfo.calls <- struct{}{}:
 		defer func() { <-o.userinfo.calls }()
 	case <-time.After(userinfoTimeout):
-		return nil, errors.New("too many requests wait for it")
+		return nil, errors.New("too many requests are already waiting for this endpoint")
 	}
 	// The call has its own time. Otherwise each call of a long queue would begin just before its deadline.
 	ctx, cancel := context.WithTimeout(ctx, userinfoTimeout)

@@ -137,7 +137,7 @@ func open(name Name, data []byte) (_ *kbin.Reader, v int16, _ error) {
 		return nil, 0, fmt.Errorf("it has version %d, and this Ottla reads up to version %d: use a newer one", v, staleVersion)
 	}
 	if written := r.String(); written != name.String() {
-		return nil, 0, fmt.Errorf("it was written as %q", written)
+		return nil, 0, fmt.Errorf("it has been renamed: its content belongs to %q", written)
 	}
 	return r, v, nil
 }

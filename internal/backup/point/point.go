@@ -122,7 +122,7 @@ func (p *Point) apply(c *Change, topics []string) (err error) {
 		part := Partition{c.Partitions[k].Range, p.Partitions[k].Pieces}
 		part.Extend(c.Partitions[k].Pieces)
 		if p.Partitions[k] = part; !p.complete(k) {
-			return fmt.Errorf("it lacks records or the topic of %s", k.Prefix())
+			return fmt.Errorf("the restore point is incomplete: partition %s lacks some of its records, or its topic is not in the point's metadata", k.Prefix())
 		}
 	}
 	return nil
