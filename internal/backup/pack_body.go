@@ -62,7 +62,7 @@ func (s *source) read(buf *[]byte) (err error) {
 			return err
 		}
 	}
-	return fmt.Errorf("%s has changed at offset %d", s.log.Path(), s.Base)
+	return fmt.Errorf("the records of %s from offset %d on were truncated or compacted while they were being uploaded", s.log.Path(), s.Base)
 }
 
 func readSlice(s *storage.Slice, size int, buf *[]byte) error {

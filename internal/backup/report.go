@@ -78,7 +78,7 @@ func (l *leadership) checkWarnings(result *checked) []health.Finding {
 	if l.isOverdue(cmp.Or(result, &checked{at: l.began})) { // the first check has as much time as the others
 		return []health.Finding{{
 			Code:    health.BucketNotChecked,
-			Message: "the objects in the bucket cannot be checked in time", Detail: "no check was completed within the last two intervals",
+			Message: "the periodic check of the objects in the bucket is overdue", Detail: "no check was completed within the last two intervals",
 			Remedy: "run 'ottla bucket check'. If the bucket works, raise ottla.bucket.check.interval.ms",
 		}}
 	}

@@ -84,7 +84,7 @@ func (d *download) parse() (err error) {
 	var newFile func(io.Writer) downloadFile
 	switch format, table := d.r.Form.Get("format"), d.r.Form.Get("table"); {
 	case d.query.backward:
-		return errors.New("a download reads forward: give after, not before")
+		return errors.New("a download goes from older to newer records: use the parameter 'after' instead of 'before'")
 	case table != "" || format == string(files.Parquet):
 		t, err := files.ParseType(cmp.Or(table, format))
 		if err != nil {

@@ -52,7 +52,7 @@ func (c *call) replay() error {
 	case c.value("target") == c.name:
 		return errors.New("a topic cannot be copied to itself: use another topic")
 	case s.span.From.Kind == client.Stored:
-		return errors.New("a copy begins at an offset or a time")
+		return errors.New("a copy must begin at an offset or a time, not at a group's position")
 	}
 	release, err := c.takeReaderSlot()
 	if err != nil {

@@ -162,7 +162,7 @@ func (c *cutting) run(ctx context.Context) error {
 	}
 	now, err := c.options.NewestImage(ctx)
 	if err != nil {
-		return fmt.Errorf("the controller does not confirm the leaders: %w", err)
+		return fmt.Errorf("the source cannot ask its controller whether a leader has changed during the consistent cut: %w", err)
 	}
 	return c.checkUnchanged(now, involved)
 }

@@ -58,7 +58,7 @@ func (p *planner) lackOfRoom(part *partition) error {
 	if len(full) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s [%d] has %d bytes, and finds %w on %s%s", part.Topic, part.Index, part.Load.Bytes, ErrNoRoom, strings.Join(full, " or "), p.cordons(part))
+	return fmt.Errorf("%s [%d] has %d bytes, and there is %w for it on %s%s", part.Topic, part.Index, part.Load.Bytes, ErrNoRoom, strings.Join(full, " or "), p.cordons(part))
 }
 
 // pack runs a plan. If room is short, it runs it again with the largest partitions first,

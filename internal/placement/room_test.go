@@ -34,7 +34,7 @@ func TestPlansByNumbersKeepToTheRoom(t *testing.T) {
 		"largest first":   {receivers(cluster(room(100), room(30), 20, 90).Drain(1)), "[3 2]"},
 		"not measured":    {receivers(cluster(Broker{}, room(-1), 10, 10).Drain(1)), "[2 2]"},
 		"several disks":   {receivers(cluster(Broker{Room: 15, Spare: 30, Measured: true}, room(-1), 10, 10, 10).Drain(1)), "[2 2 2]"},
-		"no room":         {receivers(cluster(room(5), room(15), 10, 10).Drain(1)), "t [1] has 10 bytes, and finds no room on broker 2 or broker 3"},
+		"no room":         {receivers(cluster(room(5), room(15), 10, 10).Drain(1)), "t [1] has 10 bytes, and there is no room for it on broker 2 or broker 3"},
 		"resize":          {receivers(cluster(room(900), room(5), 10, 10).Resize(2, "t")), "[2 2]"},
 		"add":             {receivers(cluster(room(900), room(21), 10, 10, 10, 10).Balance(3), nil), "[3]"},
 	} {

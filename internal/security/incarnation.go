@@ -57,12 +57,12 @@ func (i *incarnation) sign(message []byte) string {
 func (i *incarnation) verify(message, signed string) error {
 	raw, err := base64.StdEncoding.DecodeString(signed)
 	if err != nil || len(raw) != ed25519.PublicKeySize+ed25519.SignatureSize {
-		return errors.New("a login by key has no signature: it comes from a copy of the metadata, " +
-			"or from a node of an older release that needs a restart with the new password")
+		return errors.New("a login as a node lacks the signature of a running node. It comes from somebody who has a copy of the cluster's metadata, " +
+			"or from a node of an older release, which must be restarted after its password has changed")
 	}
 	public, signature := raw[:ed25519.PublicKeySize], raw[ed25519.PublicKeySize:]
 	if !i.knows(incarnationID(public)) || !ed25519.Verify(public, []byte(message), signature) {
-		return errors.New("a login by key is not signed by a node that this node knows")
+		return errors.New("a login as a node is not signed by any node that this node knows")
 	}
 	return nil
 }

@@ -248,7 +248,7 @@ func (p *cleanPass) discardUnfinished(fresh []*segment) {
 		return
 	}
 	if err := p.removeUnfinished(fresh); err != nil {
-		l.env.log.Warn("cannot remove what a compaction left", "log", l.path, "err", err)
+		l.env.log.Warn("cannot remove the temporary files of a compaction", "log", l.path, "err", err)
 	}
 }
 

@@ -280,7 +280,7 @@ func (d *dir) readState(damaged []string) error {
 		offsets, err := logfile.ReadOffsets(d.env.fs, filepath.Join(d.path, c.name))
 		var corrupt *logfile.CorruptError
 		if errors.As(err, &corrupt) {
-			d.env.log.Warn("going on without a checkpoint", "err", err)
+			d.env.log.Warn("a checkpoint file is damaged; the node goes on without it and writes it again", "err", err)
 			offsets = map[logfile.PartitionKey]int64{{}: logfile.NoOffset} // differs from any content, so that it is rewritten
 		} else if err != nil {
 			return err
@@ -418,7 +418,7 @@ func (d *dir) partitions() ([]logfile.PartitionKey, error) {
 		case strings.HasSuffix(name, logfile.StrayDirSuffix) && !strings.HasPrefix(name, logfile.MetadataTopic):
 			d.noteStray(filepath.Join(d.path, name))
 		default:
-			d.env.log.Info("leaving a folder alone that is no partition in use", "folder", filepath.Join(d.path, name))
+			d.env.log.Info("ignoring a folder that belongs to no current partition", "folder", filepath.Join(d.path, name))
 		}
 	}
 	return keys, nil
@@ -515,7 +515,7 @@ func (d *dir) emptyTrash(now time.Time) {
 	}
 	for _, item := range d.trash.take(now) {
 		if err := d.disk.Do(iosched.Request{Kind: iosched.Deletion}, func() error { return d.env.fs.RemoveAll(item.path) }); err != nil {
-			d.env.log.Warn("cannot remove what was deleted", "path", item.path, "err", err)
+			d.env.log.Warn("cannot remove the files of a deleted partition or segment", "path", item.path, "err", err)
 		}
 	}
 }

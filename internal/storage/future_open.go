@@ -80,7 +80,7 @@ func (m *Manager) settleFuture(d *dir, name string) error {
 		}
 		return m.loadPromoted(d, key)
 	default:
-		m.env.log.Info("leaving a folder alone that is no partition in use", "folder", path)
+		m.env.log.Info("ignoring a folder that belongs to no current partition", "folder", path)
 	}
 	return nil //nolint:nilerr // a dir or a partition that has failed was reported already
 }

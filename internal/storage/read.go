@@ -421,7 +421,7 @@ func (l *Log) yieldSlice(p *readPlan, slice *Slice, buf []byte, from, upTo int64
 			err = b.CheckCRC()
 		}
 		if err == nil && (b.LastOffset() < next || b.BaseOffset() < next && next > from || b.LastOffset() >= upTo) {
-			err = fmt.Errorf("it has the offsets %d to %d between %d and %d", b.BaseOffset(), b.LastOffset(), next, upTo)
+			err = fmt.Errorf("the batch has the offsets %d to %d, but must lie between %d and %d", b.BaseOffset(), b.LastOffset(), next, upTo)
 		}
 		if err != nil {
 			pos := slice.pos + int64(len(buf)-len(rest))

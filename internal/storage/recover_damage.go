@@ -175,7 +175,7 @@ func (r *recovery) countBatches(s *segment, h vfs.File, find *resync, pos int64)
 func (r *recovery) moveAside(s *segment) error {
 	l := r.log
 	if !l.keepsDamage() || s.size == 0 {
-		l.env.log.Warn("removing a segment behind the end that was found", "log", l.path, "segment", s.base, "end", l.end)
+		l.env.log.Warn("removing a segment that begins after the recovered end of its log", "log", l.path, "segment", s.base, "end", l.end)
 		return s.removeFiles()
 	}
 	name, err := l.cutName(s, 0)

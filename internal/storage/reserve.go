@@ -188,7 +188,7 @@ func (d *dir) takesRecords() error {
 		}
 		return &StorageError{Dir: d.path, Err: err}
 	}
-	d.env.log.Info("log dir has space again, records are taken", "dir", d.path)
+	d.env.log.Info("log dir has space again, and accepts records", "dir", d.path)
 	return nil
 }
 

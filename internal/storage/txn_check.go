@@ -101,7 +101,7 @@ func (l *Log) checkTxn(p *logfile.Producer, b record.Batch, c TxnCheck) error {
 		// The marker of the open transaction has a higher epoch. This one is a late copy of the
 		// marker before it (KAFKA-19446).
 		if c.V2 && p != nil && p.TxnFirst != logfile.NoOffset && b.ProducerEpoch() == p.Epoch {
-			return fmt.Errorf("%w: the marker for producer %d has epoch %d, as its open transaction", ErrInvalidProducerEpoch, p.ID, p.Epoch)
+			return fmt.Errorf("%w: the marker for producer %d has epoch %d, but must have a higher epoch than the open transaction", ErrInvalidProducerEpoch, p.ID, p.Epoch)
 		}
 	case !c.guarded:
 	case c.truncations != l.truncations:

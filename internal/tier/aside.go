@@ -47,7 +47,7 @@ func (l *leader) setAside(h extent.Head) error {
 		return errFenced
 	}
 	name := extent.AsideName(&h)
-	l.options.Log.Warn("the new leader does not have all records of the bucket, so that history is set aside", "topic", h.Topic, "partition", h.Partition,
+	l.options.Log.Warn("the new leader does not have all records of the bucket, so the bucket's copy is set aside until you restore or delete it", "topic", h.Topic, "partition", h.Partition,
 		"from", h.Start, "to", h.End, "remedy", AsideRemedy(name))
 	return nil
 }
@@ -111,7 +111,7 @@ func (c *Catalog) adoptAsides(ctx context.Context) error {
 			err = c.write(ctx, func(*machine, *metadata.Image) []coordinator.Record { return []coordinator.Record{asideRecord(&h)} })
 		}
 		if extent.IsDamage(err) {
-			c.service.options.Log.Error("a history that was set aside is lost", "error", err)
+			c.service.options.Log.Error("records that were set aside in the bucket are damaged, and cannot be restored", "error", err)
 		} else if err != nil {
 			return err
 		}

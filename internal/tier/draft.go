@@ -34,7 +34,7 @@ type draft struct {
 	original bool
 }
 
-var errCompacted = errors.New("the log was compacted above the tiered end")
+var errCompacted = errors.New("records that are not uploaded yet have been compacted")
 
 // emptied returns h without extents, at an offset.
 func emptied(h extent.Head, at int64) extent.Head {

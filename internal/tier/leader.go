@@ -179,7 +179,7 @@ func (l *leader) note(err error) {
 	}
 }
 
-var errFenced = errors.New("the catalog has a newer claim")
+var errFenced = errors.New("a newer leader of the partition has taken over its uploads")
 
 // commit makes h the head.
 func (l *leader) commit(h extent.Head) error { return l.commitAs(opCommit, h) }

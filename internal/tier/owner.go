@@ -31,11 +31,11 @@ const (
 )
 
 // ErrTooEarly is the error of MayDelete in step 3. It is no problem.
-var ErrTooEarly = errors.New("the catalog's leader is too new to delete objects")
+var ErrTooEarly = errors.New("this broker has only just become the leader of the bucket's catalog, and deletes no objects yet")
 
 func (c *Catalog) ownerInterval() time.Duration { return 2 * c.service.interval() }
 
-// Shared returns an error while the bucket has signs of another cluster below the same root.
+// Shared returns an error while the bucket has an object that this cluster does not remember writing, so the cluster deletes nothing there and makes no restore points below the same root.
 func (c *Catalog) Shared() error {
 	if err := cmp.Or(c.otherPoints.Load(), c.otherOwner.Load()); err != nil {
 		return *err
@@ -179,7 +179,7 @@ func (c *Catalog) foundOther(ctx context.Context, key string, sign *atomic.Point
 		if err := c.SetValue(ctx, "other owner", []byte(key)); err != nil {
 			return err
 		}
-		c.service.options.Log.Warn("the bucket has signs of another cluster", "error", err)
+		c.service.options.Log.Warn("the bucket has an object that this cluster does not remember writing, so the cluster deletes nothing there and makes no restore points", "error", err)
 	}
 	sign.Store(&err)
 	return err

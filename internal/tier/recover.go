@@ -75,7 +75,7 @@ func (l *leader) skip(h extent.Head, state extent.State) (bool, error) {
 		return false, err
 	}
 	l.endRecoveryLater()
-	l.options.Log.Warn("the new leader lacks records, and continues behind those in the bucket", "topic", h.Topic, "partition", h.Partition, "had", end, "continues", h.End)
+	l.options.Log.Warn("the new leader lacks records that the bucket has, so its log continues at the end of the bucket's records", "topic", h.Topic, "partition", h.Partition, "had", end, "continues", h.End)
 	return true, nil
 }
 

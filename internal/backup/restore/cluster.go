@@ -34,7 +34,7 @@ func (r *restorer) planCluster() error {
 	for n, k := range r.point.Keys() {
 		part := r.point.Partitions[k]
 		if part.LeaderEpoch > math.MaxInt32-2*raft.EpochGap {
-			return errors.New("the leader epochs are too high for another restore")
+			return errors.New("a restore must raise the leader epochs, but they are too close to their maximum")
 		}
 		if r.addPartition(k, place.replicas(n, part.Replicas), part.LeaderEpoch+raft.EpochGap) {
 			r.own = append(r.own, k)

@@ -78,7 +78,7 @@ func (p Plan) check(cfg *config.Broker) error {
 	first := cfg.NodeID == p.First
 	switch {
 	case len(p.Brokers) == 0 || p.Brokers[0] < 0:
-		return fmt.Errorf("%v are no ids of brokers", p.Brokers)
+		return fmt.Errorf("%v are not valid ids of brokers", p.Brokers)
 	case slices.Contains(p.Brokers, cfg.NodeID) && !cfg.BrokerRole:
 		return fmt.Errorf("--broker-ids lists node %d among the brokers %v, but its process.roles does not make it a broker. Begin again with other --broker-ids", cfg.NodeID, p.Brokers)
 	case first && (!cfg.ControllerRole || p.SeparateDir != (folders(cfg)[0].number == separateDir)):

@@ -171,7 +171,7 @@ func (r *restorer) checkUnreadable(context.Context) error {
 			if !r.Plan.AllowLoss {
 				return err
 			}
-			r.warnf("Skipped, with unknown offsets: %v.", err)
+			r.warnf("An object cannot be read and is skipped, and it is not known which offsets it had: %v.", err)
 		}
 	}
 	return nil

@@ -49,7 +49,7 @@ func (r *restorer) readDescription(ctx context.Context) (map[metadata.UUID]*poin
 	}
 	described, err := all[len(all)-1].Read(ctx, r.Source)
 	if extent.IsDamage(err) {
-		r.warnf("The list of tiered topics is not used: %v.", err)
+		r.warnf("The object that describes the tiered topics is damaged, so the restore must guess their configs: %v.", err)
 	} else if err != nil {
 		return nil, err
 	}

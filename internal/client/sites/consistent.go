@@ -90,7 +90,7 @@ func toSave(topics []kmsg.MetadataResponseTopic, ends kadm.ListedOffsets, trunca
 func (x saver) cutOff(ctx context.Context, mirror string, saved []*SavedTopic, truncations map[string]link.Truncation) error {
 	for _, s := range saved {
 		if err := x.saveDecided(ctx, s); err != nil {
-			return fmt.Errorf("topic %s is not saved, and stays: %w", s.Topic, err)
+			return fmt.Errorf("the records of topic %s could not be saved, so it keeps them: %w", s.Topic, err)
 		}
 	}
 	return truncateAll(ctx, x.cl, link.Command{Action: link.Truncate, Name: mirror, Truncations: truncations})

@@ -246,7 +246,7 @@ func (v *VerifiedPartition) run(ctx context.Context, cl *kgo.Client, leader int3
 	for first := true; v.Error == "" && v.Difference == "" && (first || v.Next < v.End); first = false {
 		r, err := commandMirrorAt(ctx, cl, leader, link.Command{Action: link.Verify, Name: mirror, Topics: []string{v.Topic}, Partition: v.Partition, Offset: v.Next})
 		if err != nil || r.Verified == nil {
-			v.Error = cmp.Or(err, errors.New("the leader has not compared it")).Error()
+			v.Error = cmp.Or(err, errors.New("the partition's leader has not returned the result of the comparison")).Error()
 			return
 		}
 		if r.Verified.Records += v.Records; !first {

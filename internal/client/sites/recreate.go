@@ -134,7 +134,7 @@ func deleteTopic(ctx context.Context, cl *kgo.Client, topic string) error {
 
 func (r *Reversal) recreate(ctx context.Context, t *tail, hold link.Command) error {
 	if err := r.create(ctx, *t.own); err != nil {
-		return fmt.Errorf("it is saved and deleted, but not created again: %w. The topic %s has its settings", err, settingsTopic(t.Topic))
+		return fmt.Errorf("the topic's records are saved and the topic is deleted, but it could not be created again: %w. The topic %s has its settings", err, settingsTopic(t.Topic))
 	}
 	hold.Topics = t.own.Names
 	if err := fetch.Retry(ctx, r.Timeout, func() error { return r.holdEmpty(ctx, t, hold) }); err != nil {
@@ -154,7 +154,7 @@ func (r *Reversal) holdEmpty(ctx context.Context, t *tail, hold link.Command) er
 		return cmp.Or(err, errors.New("the mirror was deleted meanwhile"))
 	}
 	if here := back.Topic(t.Topic); here == nil || here.State != config.Held || here.ID == t.id {
-		return &fetch.UnavailableError{Err: fmt.Errorf("it is created again, but not held %v", held.Obstacles)}
+		return &fetch.UnavailableError{Err: fmt.Errorf("the topic was created again, but the mirror has not made it read-only: %v", held.Obstacles)}
 	}
 	_, scans, err := client.OpenToEnd(ctx, r.Old, r.Timeout, t.Topic, nil)
 	if slices.ContainsFunc(scans, func(p *fetch.Scan) bool { return p.End > 0 }) {

@@ -120,7 +120,7 @@ func (x saver) copy(ctx context.Context, s *SavedTopic, committed bool, wanted f
 	return fetch.Retry(ctx, x.timeout, func() error { // the high watermark of a new leader may be behind
 		after, err := x.written(ctx, s.As)
 		if err == nil && after-before < count {
-			err = fmt.Errorf("%s has gained only %d of %s", s.As, after-before, client.CountOf(count, "record"))
+			err = fmt.Errorf("the topic %s has received only %d of the %s that must be saved", s.As, after-before, client.CountOf(count, "record"))
 		}
 		return fetch.MayPass(err)
 	})
@@ -169,7 +169,7 @@ func (x saver) countOriginals(ctx context.Context, s *SavedTopic, committed bool
 // create makes a topic that takes any record, and deletes none.
 func (x saver) create(ctx context.Context, s *SavedTopic) error {
 	if err := protect(ctx, x.cl, s); err != nil {
-		return fmt.Errorf("%s does not get its ACLs: %w", s.As, err)
+		return fmt.Errorf("the ACLs for the topic %s cannot be created: %w", s.As, err)
 	}
 	const never = "9223372036854775807"
 	created, err := client.CreateTopics(ctx, x.cl, client.NewTopics{

@@ -135,7 +135,7 @@ func readVersions(ctx context.Context, registry *sr.Client, subject string) (all
 			return nil, err
 		}
 		if v.Subject, v.Version = subject, number; v.ID < 1 || number < 1 {
-			return nil, fmt.Errorf("%q: its id or number is missing", v)
+			return nil, fmt.Errorf("the registry has returned %q without a schema id or a version number", v)
 		}
 		all = append(all, v)
 	}

@@ -242,7 +242,7 @@ func (r *Reversal) giveUp(ctx context.Context, tails []*tail, hold link.Command,
 	var replaced []*tail
 	for _, t := range tails {
 		if err := r.saveTail(ctx, t, out); err != nil {
-			return fmt.Errorf("topic %s is not saved, and stays: %w", t.Topic, err)
+			return fmt.Errorf("the records of topic %s could not be saved, so it keeps them: %w", t.Topic, err)
 		}
 		if t.replaced {
 			replaced = append(replaced, t)
@@ -312,7 +312,7 @@ const firstCompared = 64
 func (r *Reversal) compareSides(ctx context.Context, t *tail) error {
 	meta, err := client.MetadataOf(ctx, r.New, []string{t.Topic})
 	if err != nil || len(meta.Topics) != 1 {
-		return cmp.Or(err, errors.New("the new side does not describe it"))
+		return cmp.Or(err, errors.New("the other site returns no metadata for the topic"))
 	}
 	return xsync.Each(ctx, verifiedAtOnce, meta.Topics[0].Partitions, func(ctx context.Context, p kmsg.MetadataResponseTopicPartition) error {
 		if int(p.Partition) >= len(t.cuts) {
