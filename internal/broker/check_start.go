@@ -63,7 +63,7 @@ func (n *Node) warnOfNewDirs(dirs []datadir.Dir) {
 	for _, d := range dirs {
 		switch {
 		case d.Err != nil:
-			n.env.Log.Warn("the log dir "+d.Path+" would be offline", "error", d.Err)
+			n.env.Log.Warn("the log dir "+d.Path+" cannot be used, so a start would take it offline", "error", d.Err)
 		case d.Meta == nil:
 			n.env.Log.Warn("the log dir " + d.Path + " holds no data of a node, so it would start empty. Check the path, and that its disk is mounted")
 		}

@@ -344,7 +344,7 @@ func (n *Node) retire(ctx context.Context) {
 		return resp.ShouldShutdown && (b == nil || b.Fenced), lasting(code)
 	})
 	if err != nil {
-		n.env.Log.Warn("the shutdown is not controlled", "error", err)
+		n.env.Log.Warn("the broker stops without having handed its leaderships to other brokers", "error", err)
 	}
 	n.publisher.await(ctx, n.controller.Image().Offset)
 }

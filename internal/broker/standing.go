@@ -166,7 +166,7 @@ func (n *Node) setStaleness(next api.Staleness) {
 	case next == before:
 		return
 	case next == api.Current:
-		n.env.Log.Info("this broker follows the cluster again")
+		n.env.Log.Info("this broker has the current metadata again")
 	case next == api.Isolated:
 		n.env.Log.Warn("this broker reaches no other node; its clients must look for other leaders", "remedy", "check its network, and whether the others run")
 	case next > before:

@@ -104,7 +104,7 @@ func (n *Node) reportConfigs(ofListeners error) {
 		refused = append(refused, health.Finding{
 			Code:    health.ConnectionLimitIgnored,
 			Node:    new(n.static.NodeID),
-			Message: fmt.Sprintf("a limit of connections is not in force on node %d", n.static.NodeID),
+			Message: fmt.Sprintf("node %d ignores a configured limit on connections, because its value is invalid", n.static.NodeID),
 			Detail:  ofListeners.Error(),
 			Remedy:  "correct it with 'ottla config broker'",
 		})

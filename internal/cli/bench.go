@@ -169,7 +169,7 @@ func (a *App) deleteBenchGroup(ctx context.Context, l *link, cl *kgo.Client, gro
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.timeout)
 	defer cancel()
 	if _, err := kadm.NewClient(cl).DeleteGroup(ctx, group); err != nil {
-		a.Notef("ottla: group %s is left over: %s", group, client.NewProblem(err, ""))
+		a.Notef("ottla: the benchmark's group %s could not be deleted: %s", group, client.NewProblem(err, ""))
 	}
 }
 

@@ -176,7 +176,7 @@ func (m *mover) finish(ctx context.Context, moves []placement.Move) error {
 		current := replicasByPartition(c)
 		for _, move := range moves {
 			if now := current[partitionOf(move.Partition)]; now != nil && !slices.Equal(now, move.Replicas) {
-				return false, fmt.Errorf("%s [%d] is on %s, not on %s", move.Topic, move.Index, display.IDs(now), display.IDs(move.Replicas))
+				return false, fmt.Errorf("the move has ended, but %s [%d] has its replicas on the brokers %s instead of %s", move.Topic, move.Index, display.IDs(now), display.IDs(move.Replicas))
 			}
 		}
 		return true, nil

@@ -114,7 +114,7 @@ func parseEnds(left, right string, now time.Time) (s Span, err error) {
 		return s, nil
 	}
 	if right == "stored" {
-		return s, errors.New("reading cannot end at a stored offset")
+		return s, errors.New("stored, the group's committed offset, can only be the start of a range, not its end")
 	}
 	if s.From.Kind == ByTime && !strings.HasPrefix(right, "@") {
 		isNumber := strings.Trim(right, "0123456789") == ""

@@ -85,7 +85,7 @@ func ParseResetGoal(name, value string, now time.Time) (ResetGoal, error) {
 	goal, ok := map[string]ResetGoal{"to-earliest": {to: AtStart}, "to-latest": {to: AtEnd}, "to-current": {to: AtEnd, current: true}}[name]
 	switch {
 	case !ok:
-		return goal, fmt.Errorf("%q is not a goal of a reset", name)
+		return goal, fmt.Errorf("%q is not a way to reset offsets", name)
 	case value != "":
 		return goal, fmt.Errorf("%s takes no value, but %q is given", name, value)
 	}

@@ -105,7 +105,7 @@ func checkGroup(v *view, b acl.Binding) error {
 		return nil
 	}
 	if why := v.whyGroupsDiffer(); why != "" {
-		return protocol.Errorf(protocol.InvalidRequest, "%s. First run the same release on all nodes, and name the same claim for groups.", why)
+		return protocol.Errorf(protocol.InvalidRequest, "%s. First run the same release on all nodes, and give them the same %s.", why, config.GroupsClaim)
 	}
 	return nil
 }
@@ -140,8 +140,8 @@ func (c *Controller) ACLWarnings() (warnings []health.Finding) {
 	}
 	if why := v.whyGroupsDiffer(); forGroups && why != "" {
 		warnings = append(warnings, health.Finding{
-			Code: health.ACLGroupsDiffer, Message: "some nodes do not enforce the ACLs for groups of people",
-			Detail: why, Remedy: "run the same release on all nodes, and name the same claim for groups",
+			Code: health.ACLGroupsDiffer, Message: "some nodes do not enforce the ACLs for the identity provider's groups of users",
+			Detail: why, Remedy: "run the same release on all nodes, and give them the same " + config.GroupsClaim,
 		})
 	}
 	return warnings
