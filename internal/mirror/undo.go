@@ -71,13 +71,8 @@ func (m *mirror) planUndo(ctx context.Context, v view, src *source, c *link.Comm
 
 // chooseUndone decides which topics are held, and which of those are deleted. It needs r.Own.
 func (m *mirror) chooseUndone(v view, c *link.Command, logs *sourceLogs, status *link.Status, r *link.Result) (change controller.MirrorChange) {
-	obstacles, notices := map[string]string{}, map[string]string{}
+	obstacles, notices := v.onlyCopies(logs), map[string]string{}
 	r.Topics, change.Notes = v.undoing(), map[string]string{}
-	for _, name := range r.Topics { // these may give up all their records, and count on a new copy
-		if n := v.notes[name]; !n.Replaced && (n.delays() || v.compacts(name)) && logs.unpaired(v, name) != "" {
-			obstacles[name] = "the source has deleted it or hides it since the undo began, so this may be its only copy. Open the topics with 'ottla mirror failover', and repeat the command"
-		}
-	}
 	for _, name := range chosen(v, c, link.Promoted, config.Mirroring) {
 		const stays = "it stays writable here, because the source has no topic that it can follow"
 		switch why := logs.unpaired(v, name); {
@@ -103,6 +98,17 @@ func (m *mirror) chooseUndone(v view, c *link.Command, logs *sourceLogs, status 
 	}
 	r.Obstacles, r.Notices = link.Lines("topic", obstacles), link.Lines("topic", notices)
 	return change
+}
+
+// onlyCopies has an obstacle for each held topic that may give up all its records for a new copy, but that the source lacks.
+func (v view) onlyCopies(logs *sourceLogs) map[string]string {
+	obstacles := map[string]string{}
+	for _, name := range v.undoing() {
+		if n := v.notes[name]; !n.Replaced && (n.delays() || v.compacts(name)) && logs.unpaired(v, name) != "" {
+			obstacles[name] = "the source has deleted it or hides it since the undo began, so this may be its only copy. Open the topics with 'ottla mirror failover', and repeat the command"
+		}
+	}
+	return obstacles
 }
 
 func needsNewCopy(t *link.Topic) bool {
@@ -154,7 +160,11 @@ func (m *mirror) planUndoneTails(ctx context.Context, v view, src *source, r *li
 	if err != nil {
 		return src.unreachable(err)
 	}
-	status, groups, waiting, trimmed := m.gather(ctx, v, topics, false), link.Groups{}, map[string]string{}, map[string]string{}
+	logs, err := m.checkFollowable(ctx, v, src) // only now is it certain that the starts are those of the same topics
+	if err != nil {
+		return err
+	}
+	status, groups, waiting, trimmed := m.gather(ctx, v, topics, false), link.Groups{}, v.onlyCopies(logs), map[string]string{}
 	r.Truncations = map[string]link.Truncation{}
 	for _, name := range topics {
 		groups.Add(v.notes[name].Groups)
