@@ -37,9 +37,6 @@ import (
 // Rejected: one flusher per log. It needs as many commits as there are logs. Also rejected: a delay to
 // collect more appends. It slows down a single producer, and with many producers a round collects
 // enough without it.
-//
-// Two more changes were tried and raised no rate: letting fetchers run the round themselves, and waking
-// the flusher only after a connection's last buffered request.
 type flusher struct {
 	dir    *dir
 	method config.FlushMethod

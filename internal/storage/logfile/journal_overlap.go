@@ -41,8 +41,10 @@ func cutOverlap(frame []byte, position int64) (_ Overlap, entries []byte) {
 	return Overlap{Previous: r.Int64(), Durable: r.Int64()}, entries[OverlapLen:]
 }
 
-// replayable returns the frames that are not obsolete, up to the first unfinished write. If a missing
-// frame is known to have been durable, the disk has damaged it, and the frames after it still count.
+// replayable returns the frames that a start must replay. It leaves out the obsolete ones, and decides
+// what a missing frame means. Usually a power loss has interrupted its write. The frames after it were
+// then never acknowledged, so they are left out too. But if another frame says that the missing one was
+// already durable, the disk has damaged it. The frames after it may be acknowledged, so they stay.
 func replayable(frames []journalFrame) []journalFrame {
 	frames = withoutObsolete(frames)
 	var finished int64
