@@ -82,7 +82,7 @@ func (m *Manager) Buffered() (used, limit int64) {
 // returns false if the caller must write them. The caller holds Log.write. b may be nil.
 func (b *buffer) hold(l *Log, h vfs.File, pos int64, batches []record.Batch) bool {
 	f, ok := h.(*bufferedFile)
-	if !ok || b == nil || !b.on.Load() || !l.journaled() {
+	if !ok || b == nil || !b.on.Load() || !l.mayUseJournal() {
 		return false
 	}
 	var n int64

@@ -50,9 +50,9 @@ func durableOf(logs []*Log) (durable []*Log) {
 	return durable
 }
 
-// journaled tells whether flushes of the log may use the journal. Only a topic with fsync durability
+// mayUseJournal tells whether flushes of the log may use the journal. Only a topic with fsync durability
 // may. So a node in page-cache mode has no journal until a topic asks for fsync.
-func (l *Log) journaled() bool { return l.config.Load().Durable(l.env.durable) }
+func (l *Log) mayUseJournal() bool { return l.config.Load().Durable(l.env.durable) }
 
 // MakeDurable flushes the records that logs of a Manager got before their config became durable. It
 // uses one round for each dir. A dir that fails goes offline.

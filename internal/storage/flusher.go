@@ -310,19 +310,19 @@ func (f *flusher) usesSyncfs(logs []*Log) bool {
 // write little else. Each log with entries in the journal adds an operation to that syncfs, however few
 // bytes it has.
 func (f *flusher) mostOfTheDirty(logs []*Log) bool {
-	journaled, bytes := f.leftDirty()
-	if j := f.dir.journal; j != nil && j.bypassed.Load() && 4*int64(len(logs)) >= journaled {
+	listed, bytes := f.leftDirty()
+	if j := f.dir.journal; j != nil && j.bypassed.Load() && 4*int64(len(logs)) >= listed {
 		// While rounds bypass the journal, a few of them sync all logs that it lists. Those logs are
 		// then clean, although the journal keeps their entries until a checkpoint.
-		journaled, bytes = 0, bytes-j.unsynced.Load()
+		listed, bytes = 0, bytes-j.unsynced.Load()
 	}
-	return bytes+journaled*iosched.OperationCost <= 2*unwrittenBytes(logs)+int64(len(logs))*maxEntryBytes
+	return bytes+listed*iosched.OperationCost <= 2*unwrittenBytes(logs)+int64(len(logs))*maxEntryBytes
 }
 
 // leftDirty returns the number of logs with entries in the journal, and the dirty bytes that no round
 // will write. These bytes are flushed only to the journal, or belong to followers that catch up, or to
 // logs in page-cache mode. It does not wait for the disk.
-func (f *flusher) leftDirty() (journaled, bytes int64) {
+func (f *flusher) leftDirty() (listed, bytes int64) {
 	bytes = f.dir.background.unflushed() + f.cachedBytes.Load()
 	if j := f.dir.journal; j != nil {
 		return j.listed.Load(), bytes + j.unsynced.Load()

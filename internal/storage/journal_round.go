@@ -118,13 +118,13 @@ func (l *Log) reportIfFlushed() bool {
 // beginJournalJob locks a log for an entry of the journal. It returns false if the log has more to
 // flush than the end of its active segment, or if its flushing is taken.
 func (l *Log) beginJournalJob() (journalJob, bool) {
-	if !l.journaled() || !l.flushing.TryLock() {
+	if !l.mayUseJournal() || !l.flushing.TryLock() {
 		return journalJob{}, false
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.active()
-	from := max(s.synced, s.journaled)
+	from := max(s.synced, s.journaledTo)
 	bytes := s.size - from
 	if l.durableUpToActive() && s.size > s.synced {
 		if file := s.file.TryAcquire(); file != nil {
@@ -142,7 +142,7 @@ func (l *Log) entryBytes() (bytes int64, suits bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.active()
-	return s.size - max(s.synced, s.journaled), l.journaled() && l.durableUpToActive()
+	return s.size - max(s.synced, s.journaledTo), l.mayUseJournal() && l.durableUpToActive()
 }
 
 // durableUpToActive tells whether everything but the end of the active segment is durable, or can be
@@ -231,7 +231,7 @@ func (j *journal) sealEntries(jobs []journalJob, size int) bool {
 	j.used = true
 	for i := range jobs {
 		j.noteEntry(jobs[i].log, position)
-		jobs[i].journaled()
+		jobs[i].noteSealed()
 	}
 	return true
 }
@@ -285,12 +285,12 @@ func (job *journalJob) appendTo(frame []byte) ([]byte, bool) {
 	return frame[:len(frame)+job.bytes], err == nil
 }
 
-// journaled records that the segment's bytes are in a sealed frame. The caller holds journal.mu, so a
+// noteSealed records that the segment's bytes are in a sealed frame. The caller holds journal.mu, so a
 // checkpoint that finds the log in its list also finds that the log needs a sync.
-func (job *journalJob) journaled() {
+func (job *journalJob) noteSealed() {
 	job.log.mu.Lock()
 	defer job.log.mu.Unlock()
-	job.segment.journaled = job.entry.Pos + int64(job.bytes)
+	job.segment.journaledTo = job.entry.Pos + int64(job.bytes)
 }
 
 func (job *journalJob) release() {

@@ -283,11 +283,11 @@ func (l *Log) Delay() config.Delay { return l.config.Load().Delay }
 // whose config was set here, or at Create, is compacted.
 func (l *Log) UpdateConfig(c config.Topic) {
 	l.mu.Lock()
-	journaled := l.journaled()
+	usedJournal := l.mayUseJournal()
 	l.setConfig(c)
 	l.configured = true
 	l.mu.Unlock()
-	if journaled && !l.journaled() && l.dir.buffer != nil {
+	if usedJournal && !l.mayUseJournal() && l.dir.buffer != nil {
 		l.drainActive() // the log's records now count without a flush, so none may wait in the buffer
 	}
 }

@@ -61,9 +61,9 @@ type segment struct {
 	synced int64
 	// pinned keeps the file open while synced is less than size.
 	pinned vfs.File
-	// journaled is the position up to which the bytes were copied to frames of the journal. The last
+	// journaledTo is the position up to which the bytes were copied to frames of the journal. The last
 	// of those frames may not be durable yet.
-	journaled int64
+	journaledTo int64
 	// writtenBack is the position up to which Log.writeBack has sent the bytes to the disk.
 	// It only saves work, so a truncation does not lower it.
 	writtenBack int64

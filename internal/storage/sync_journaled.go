@@ -93,7 +93,7 @@ func (d *dir) syncAtOnce(logs []*Log) {
 func (l *Log) needsJournal() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.segments, func(s *segment) bool { return s.journaled > s.synced })
+	return slices.ContainsFunc(l.segments, func(s *segment) bool { return s.journaledTo > s.synced })
 }
 
 // sizedLog is a log with a measure of how much a sync of it would write.

@@ -238,7 +238,7 @@ func (l *Log) cutSegment(s *segment, size, end int64) error {
 		return err
 	}
 	l.mu.Lock()
-	s.synced, s.journaled, s.unchecked, s.wrongTimes = s.size, 0, false, false
+	s.synced, s.journaledTo, s.unchecked, s.wrongTimes = s.size, 0, false, false
 	s.cutChecks(s.size)
 	s.unpin()
 	s.offsets.Truncate(offsets.n)

@@ -123,7 +123,7 @@ var mutantEdits = []edit{
 	// Frames of the journal that overlap.
 	{file: "storage/journal_frame.go", find: `w.err = cmp.Or(w.previous.wait(), err)`, with: `if mutant.Is("frame-counts-before-earlier") { w.previous = nil }; @`},
 	{file: "storage/logfile/journal_overlap.go", find: `if f.Previous > finished`, with: `@ && !mutant.Is("replay-passes-unfinished-frame")`},
-	{file: "storage/journal_round.go", find: `jobs[i].journaled()`, with: `@; if mutant.Is("sealed-frame-counts") { jobs[i].flushed() }`},
+	{file: "storage/journal_round.go", find: `jobs[i].noteSealed()`, with: `@; if mutant.Is("sealed-frame-counts") { jobs[i].flushed() }`},
 
 	// Followers that receive while they flush.
 	{file: "replica/follower.go", find: `if p.awaitsFlush(f.Log, end)`, with: `@ && !mutant.Is("follower-tells-unflushed")`},
