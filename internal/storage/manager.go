@@ -357,18 +357,19 @@ func (m *Manager) Create(tp TopicPartition, c config.Topic, dirID [16]byte) (*Lo
 	l := newLog(d, tp, d.partitionPath(key), c)
 	err = l.create()
 	m.mu.Lock()
-	defer m.mu.Unlock()
 	delete(m.reserved, key)
-	if err == nil && m.closed {
-		l.retire(logfile.ErrClosed)
+	if err == nil && !m.closed {
+		m.logs[key] = l
+		m.mu.Unlock()
+		return l, nil
+	}
+	d.logs--
+	m.mu.Unlock()
+	if err == nil {
 		err = logfile.ErrClosed
+		l.retire(err)
 	}
-	if err != nil {
-		d.logs--
-		return nil, err
-	}
-	m.logs[key] = l
-	return l, nil
+	return nil, err
 }
 
 // reserve chooses the dir of a new partition and reserves its name.
