@@ -8,7 +8,7 @@ import (
 // state, a proposal, or a fetch after which Check has work to do. It leaves when Check finds it idle.
 // So idle partitions cost no time.
 type activeList struct {
-	mu         sync.Mutex // taken after a partition's lock
+	mu         sync.Mutex
 	partitions []*Partition
 }
 

@@ -62,7 +62,7 @@ type Service struct {
 	proposals     proposals
 	startSearches chan struct{} // has a token for each running evictedStart
 
-	mu       sync.Mutex // memory only; taken before a partition's lock
+	mu       sync.Mutex // memory only
 	fetchers map[route]*fetcher
 	assigned map[*replica.Partition]*cursor
 }

@@ -53,29 +53,10 @@
 //
 // # The order of locks
 //
-// A goroutine that holds a lock may wait only for locks on later lines. Locks on one line are never
-// held together. The comments on the fields say what each lock guards.
-//
-//	dir.movingPoints, producerLimit.trimming
-//	Log.reshaping
-//	Log.write, incompleteMark.mu
-//	Log.flushing
-//	journal.maintaining, dir.lowering
-//	Log.syncing, flusher.syncingJournaled, journal.mu, dir.writing, segment.sending
-//	bufferedFile.writing, logfile.File.opening
-//	reserve.mu
-//
-// Those may be held during I/O. The following locks guard only memory, although releasing a file
-// under Log.mu may close a descriptor:
-//
-//	members.mu, flushTimer.mu
-//	Manager.mu, flusher.mu, background.mu
-//	Log.mu, Cleaner.mu
-//	dir.mu, bufferedFile.mu, logfile.FileCache.mu, env.mu, trash.mu, throttle.mu, counter.mu, SlowDisk.mu
-//
-// There are two special cases. A round of the flusher holds Log.flushing of many logs at once. It
-// takes them with TryLock, so it never waits for one while it holds another. And Manager.Create may
-// close a new log under Manager.mu, which is safe because no other goroutine knows that log.
+// The order is in internal/sim/driver/lock_order.go, and the simulator checks it. The comments on the
+// fields say what each lock guards. Locks that are held during I/O come first, so that a slow disk never
+// delays a goroutine that needs only memory. A round of the flusher holds Log.flushing of many logs. It
+// takes them with TryLock, so it never waits for one while it holds another.
 //
 // A goroutine that owns a log or a segment needs no lock for its fields. It owns a log until the
 // open of that log returns, and a new segment until the segment is in Log.segments.

@@ -35,6 +35,20 @@ func TestMutantsApply(t *testing.T) {
 	}
 }
 
+func TestEveryMutexHasAPlace(t *testing.T) {
+	files, err := nodeOverlay(os.DirFS("../.."))
+	if err != nil {
+		t.Error(err)
+	} else if !strings.Contains(files["storage/log.go"], "write ordered.Ordered[") {
+		t.Error("the overlay does not replace Log.write")
+	}
+	for _, source := range []string{"type T struct {\n\tb sync.RWMutex\n}", "type T struct {\n\txsync.Mutex\n}", "var a = new(sync.Mutex)"} {
+		if _, err := orderLocks("storage/new.go", source, map[string]int{"storage.T.a": 1}); err == nil {
+			t.Errorf("%q needs no place", source)
+		}
+	}
+}
+
 func TestShrink(t *testing.T) {
 	whole := plan.Draw(1)
 	needed, runs := []plan.Fault{whole.Faults[1], whole.Faults[4]}, 0

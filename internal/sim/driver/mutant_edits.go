@@ -118,6 +118,7 @@ var mutantEdits = []edit{
 	{file: "storage/buffer_file.go", find: `return f.afterDrain(f.file.Sync)`, with: `if mutant.Is("sync-skips-buffer") { return f.file.Sync() }; @`},
 	{file: "storage/flush.go", find: `for _, s := range jobs[i].segments {`, with: `@ if mutant.Is("syncfs-skips-buffer") { break }`},
 	{file: "storage/buffer_file.go", find: `f.free(to)`, with: `@; if mutant.Is("buffer-frees-later-bytes") { f.free(math.MaxInt64) }`},
+	{file: "storage/truncate.go", find: `l.reshaping.Lock()`, with: `if mutant.Is("locks-swapped") { l.write.Lock(); @; l.write.Unlock() } else { @ }`},
 	{file: "storage/sync_journaled.go", find: `j.noteSynced(logs, position)`, with: `if mutant.Is("visit-covers-later-entries") { position = j.position() }; @`},
 
 	// Frames of the journal that overlap.

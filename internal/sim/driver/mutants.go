@@ -15,7 +15,7 @@ import (
 
 var (
 	mutantLayer   = layer{"internal", mutantOverlay}
-	packageClause = regexp.MustCompile(`(?m)^package \w+$`)
+	packageClause = regexp.MustCompile(`(?m)^package \w+`)
 	mutantCall    = regexp.MustCompile(`mutant\.Is\("([a-z0-9-]+)"\)`)
 )
 

@@ -36,8 +36,8 @@ var runtimeEdits = []edit{
 	{file: "runtime/synctest.go", find: "if wasRunning == isRunning && totalDelta == 0 {", with: "simStatus(gp, newval, isRunning); @"},
 
 	// A goroutine, also that of a timer, belongs to the process of its creator.
-	{file: "runtime/runtime2.go", find: "bubble  *synctestBubble", with: "@; simProcess, simLocks int32"},
-	{file: "runtime/proc.go", find: "newg.bubble = callergp.bubble", with: "@; newg.simProcess, newg.simLocks = callergp.simProcess, 0"},
+	{file: "runtime/runtime2.go", find: "bubble  *synctestBubble", with: "@; simProcess, simLocks int32; simLocal any"},
+	{file: "runtime/proc.go", find: "newg.bubble = callergp.bubble", with: "@; newg.simProcess, newg.simLocks, newg.simLocal = callergp.simProcess, 0, nil"},
 	{file: "runtime/time.go", find: "\tisFake bool", with: "@; simProcess int32"},
 	{file: "runtime/time.go", find: "t.timer.init(nil, nil)", with: "@; t.simProcess = getg().simProcess"},
 	{file: "runtime/time.go", find: "gp.bubble = bubble", with: "@; gp.simProcess = t.simProcess"},
@@ -178,7 +178,7 @@ func build(binary string) error {
 	if err != nil {
 		return err
 	}
-	index, err := writeOverlay(filepath.Join(filepath.Dir(binary), "overlay"), layer{src, runtimeOverlay}, mutantLayer)
+	index, err := writeOverlay(filepath.Join(filepath.Dir(binary), "overlay"), layer{src, runtimeOverlay}, layer{"internal", nodeOverlay})
 	if err != nil {
 		return err
 	}

@@ -14,12 +14,14 @@ import (
 	"math/rand/v2"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"runtime/pprof"
 	_ "unsafe" // for go:linkname
 
 	"ottla/internal/sim"
 	"ottla/internal/sim/mutant"
 	"ottla/internal/sim/plan"
+	"ottla/internal/xsync"
 )
 
 //go:linkname run runtime.simRun
@@ -30,6 +32,12 @@ func enter(process int)
 
 //go:linkname freeze runtime.simFreeze
 func freeze(process int, frozen bool)
+
+//go:linkname local runtime.simLocal
+func local() *any
+
+//go:linkname callers runtime.simCallers
+func callers(pcs []uintptr)
 
 func main() {
 	verbose := flag.Bool("v", false, "also log what clients do, and all goroutines after a violation")
@@ -50,6 +58,8 @@ func main() {
 	}
 	runtime.MemProfileRate = 0
 	mutant.Enable(p.Mutant)
+	xsync.Local, xsync.Callers = local, callers
+	xsync.WrongOrder = func(message string) { log.Fatalf("\nfatal error: %s\n%s", message, debug.Stack()) }
 	var key [32]byte
 	binary.LittleEndian.PutUint64(key[:], p.Seed)
 	crand.Reader = rand.NewChaCha8(key) // etcd/raft draws its election timeouts here
