@@ -4,8 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"ottla/internal/mirror/link"
 )
 
@@ -23,20 +21,27 @@ func (s *syncer) watchPromoted(ctx context.Context, v view, src *source) {
 	if v.Promoted {
 		_ = s.followACLs(ctx, src) // the next round tries again, and openTopics names what stays wide
 	}
-	s.nameDeleted(v, topics)
+	s.Problems = append(s.Problems, link.Lines("topic", v.uncopied(&sourceLogs{topics: topics}))...)
 	promoted := slices.DeleteFunc(v.in(link.Promoted), func(name string) bool { return checkSameTopic(topics[name], v.notes[name]) != nil })
 	s.lateCommits.observe(readGroups(ctx, v, src, promoted, false), promoted, s.now(), func(*sourceGroups, string) bool { return false })
 }
 
-// nameDeleted is for topics that a drill has promoted and then deleted. A failover would lack them.
-func (s *syncer) nameDeleted(v view, there map[string]*kmsg.MetadataResponseTopic) {
+// uncopied names the promoted topics that leave a topic of the source without a standby, while the mirror follows the others.
+// A failover would lack them. After a planned move the source's topic needs no standby, so it may differ.
+func (v view) uncopied(source *sourceLogs) map[string]string {
 	problems := map[string]string{}
+	if v.Promoted {
+		return problems
+	}
 	for _, name := range v.in(link.Promoted) {
-		if !v.Promoted && v.SelectsTopic(name) && there[name] != nil && v.img.TopicByName(name) == nil {
+		switch why := source.unpaired(v, name); {
+		case why == link.OnlyInSource:
 			problems[name] = "it was promoted and then deleted here, so it has no copy"
+		case why == link.Different && v.notes[name].Partial:
+			problems[name] = "it is writable here since a failover and no longer matches the source's topic, so neither topic has a standby"
 		}
 	}
-	s.Problems = append(s.Problems, link.Lines("topic", problems)...)
+	return problems
 }
 
 // nameLateCommits has a problem for each group that still commits, and a notice for each that has stopped.

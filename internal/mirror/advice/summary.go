@@ -49,7 +49,10 @@ func Summarize(status *link.Status) *Summary {
 	}
 	s := state{status, status.Sync.Sites}
 	sum := &Summary{Here: Role{"partly", Clients(&s.sites.Here)}, Source: Role{"yes", Clients(&s.sites.Source)}, NoStandby: s.noStandby()}
-	shared := s.where(func(t *link.Topic) bool { return t.State == link.Promoted && s.sites.Unpaired[t.Name] == "" })
+	shared := s.where(func(t *link.Topic) bool {
+		why := s.sites.Unpaired[t.Name]
+		return t.State == link.Promoted && (why == "" || why == link.Different && t.FailedOver)
+	})
 	switch {
 	case s.Promoted && len(s.where(isReadOnly)) == 0:
 		sum.Here.Writable = "yes"
