@@ -14,9 +14,10 @@ func List(names []string, shown int) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 }
 
-// Lines returns at most shown lines, and then one that counts the others by the format rest. It does not change lines.
+// Lines returns at most shown lines, and then one that counts the others by the format rest. A single other line
+// is returned itself, because its count would be no shorter. Lines does not change its argument.
 func Lines(lines []string, shown int, rest string) []string {
-	if len(lines) <= shown {
+	if len(lines) <= shown+1 {
 		return lines
 	}
 	return append(lines[:shown:shown], fmt.Sprintf(rest, len(lines)-shown))

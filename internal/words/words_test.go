@@ -15,7 +15,7 @@ func TestList(t *testing.T) {
 
 func TestLines(t *testing.T) {
 	all := []string{"a", "b", "c"}
-	if got := Lines(all, 3, "%d more"); !slices.Equal(got, all) {
+	if got := Lines(all, 2, "%d more"); !slices.Equal(got, all) {
 		t.Errorf("lines that fit became %q", got)
 	}
 	if got := Lines(all, 1, "%d more"); !slices.Equal(got, []string{"a", "2 more"}) || all[1] != "b" {
