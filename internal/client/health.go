@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -88,7 +89,9 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*health.Cluster, error) {
 	if c.Quorum, err = observeQuorum(ctx, from, listed); c.Quorum != nil {
 		c.KafkaBrokers, err = kafkaBrokers(ctx, cl, from, answering)
 	}
-	if err != nil {
+	if IsCode(err, kerr.ClusterAuthorizationFailed) {
+		return nil, fmt.Errorf("the login needs the right Describe on the cluster: %w", err)
+	} else if err != nil {
 		return nil, c.Answers.Despite(fmt.Errorf("the leader of the quorum cannot be asked: %w. Check that a majority of the voters is running", err))
 	}
 	id, found := meta.ControllerID, meta.ControllerID >= 0

@@ -91,7 +91,7 @@ func (m *mirror) chooseUndone(v view, c *link.Command, logs *sourceLogs, status 
 		case why != "":
 			notices[name] = stays
 		case r.Own[name] > 0 && !c.SaveRecords:
-			obstacles[name] = fmt.Sprintf("it has taken offsets here that the source lacks (%d in all)", r.Own[name])
+			obstacles[name] = fmt.Sprintf("it has taken offsets here that the source lacks (%d in all). With --save-records they move to a saved topic", r.Own[name])
 		default:
 			r.Topics, change.Topics = append(r.Topics, name), append(change.Topics, m.holdAgain(v, name, false))
 		}

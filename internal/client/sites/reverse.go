@@ -72,7 +72,7 @@ func (r *Reversal) Run(ctx context.Context) (*Reversed, error) {
 			return out, err
 		}
 	} else if !slices.ContainsFunc(back.Topics, func(t link.Topic) bool { return t.State == config.Held }) {
-		out.Done, out.Notices = true, []string{"the mirror was already reversed, so nothing was changed: see 'ottla mirror status'"}
+		out.Done, out.Notices = true, []string{"the mirror was already reversed, or this cluster has always been the standby, so nothing was changed. To swap the sites, run the command on the other cluster"}
 		return out, nil
 	}
 	if r.DryRun {
