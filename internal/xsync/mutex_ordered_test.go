@@ -19,6 +19,7 @@ func (passedOn) Place() (int, string) { return 0, "passedOn" }
 func (outer) Place() (int, string)    { return 1, "outer" }
 func (inner) Place() (int, string)    { return 2, "inner" }
 
+//nolint:staticcheck // The critical sections are empty, because only their order matters.
 func TestOrdered(t *testing.T) {
 	var (
 		p      xsync.Ordered[sync.Mutex, passedOn]

@@ -65,7 +65,7 @@ func TestWhatTheOldSideGivesUp(t *testing.T) {
 		configs, newConfigs    kadm.ResourceConfigs
 		aborted                []link.Transaction
 		sourceID               string
-		hoursAgo               time.Duration
+		hoursAgo               int
 		recreate               bool
 		wantEnds, saved, tells string
 	}{
@@ -100,7 +100,7 @@ func TestWhatTheOldSideGivesUp(t *testing.T) {
 		}
 		s.starts, s.ends = c.old.listed()
 		s.newStarts, s.newEnds = c.new.listed()
-		promotion := &link.Promotion{Ms: time.Now().Add(-c.hoursAgo * time.Hour).UnixMilli()}
+		promotion := &link.Promotion{Ms: time.Now().Add(-time.Duration(c.hoursAgo) * time.Hour).UnixMilli()}
 		if c.hoursAgo == byRelease040 {
 			promotion = nil
 		}
