@@ -405,7 +405,7 @@ func (m *machine) failDisk(f plan.Fault) func() {
 	p := m.process
 	p.hadDiskFault = true
 	m.damaged = m.damaged || !m.plan.Durable() // a start does not write the lost pages again
-	m.disk.faults.Add(vfs.Rule{Op: []vfs.Op{vfs.OpWrite, opSyncs}[f.Seed%2], Count: 1, Err: syscall.EIO, Short: int(f.Seed % 100)})
+	m.disk.faults.Add(vfs.Rule{Op: []vfs.Op{vfs.OpWrite, opSyncs}[f.Seed%2], Count: 1, Err: syscall.EIO, Short: int(f.Seed % 100), WholeBlocks: true})
 	return func() {
 		if m.process == p {
 			m.stop() // only a restart brings a log dir back

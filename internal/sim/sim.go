@@ -339,7 +339,10 @@ func (l logWriter) machine() *machine {
 
 func (l logWriter) Write(line []byte) (int, error) {
 	_, err := fmt.Fprintf(l.world.Log, "%9.4f %s %s", time.Since(l.world.began).Seconds(), l.source, line)
-	if l.source != "sim" && bytes.Contains(line, []byte("a hanging transaction")) {
+	if l.source == "sim" { // its report of a violation may quote a node's line
+		return len(line), err
+	}
+	if bytes.Contains(line, []byte("a hanging transaction")) {
 		l.world.fail("hanging-transaction", "%s: %s", l.source, line) // the node ends it, which would hide its cause
 	}
 	if bytes.Contains(line, []byte("runs on an older copy")) {
@@ -359,7 +362,7 @@ func (l logWriter) Write(line []byte) (int, error) {
 	if bytes.Contains(line, []byte("cordoned.log.dirs")) {
 		l.world.reach("wrong-config-stored")
 	}
-	if l.source != "sim" && l.world.isMirror() && bytes.Contains(line, []byte("the source has other records")) {
+	if l.world.isMirror() && bytes.Contains(line, []byte("the source has other records")) {
 		l.world.mirror.checkDiverged(string(line))
 	}
 	return len(line), err

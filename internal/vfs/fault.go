@@ -75,6 +75,8 @@ type Rule struct {
 	// Short is the number of bytes that a failing write still writes to the
 	// file.
 	Short int
+	// WholeBlocks makes a failing write of one aligned block write nothing, because no disk tears a sector.
+	WholeBlocks bool
 }
 
 // DamageOnRead returns a rule that changes a byte of each matching file in base before it is read.
@@ -162,6 +164,8 @@ func (f *Fault) Count(kinds Op) int {
 type outcome struct {
 	err   error
 	short int
+	// wholeBlocks is that of the rule.
+	wholeBlocks bool
 }
 
 // begin counts an operation and applies the rules to it.
@@ -175,7 +179,7 @@ func (f *Fault) begin(op Op, path string) outcome {
 			f.Sleep(r.Delay)
 		}
 		if r.Err != nil {
-			return outcome{err: &fs.PathError{Op: "fault", Path: path, Err: r.Err}, short: r.Short}
+			return outcome{err: &fs.PathError{Op: "fault", Path: path, Err: r.Err}, short: r.Short, wholeBlocks: r.WholeBlocks}
 		}
 	}
 	return outcome{}
@@ -346,6 +350,9 @@ func (f *faultFile) Writev(bufs [][]byte, off int64) (int, error) {
 
 // short writes the first bytes of a write that fails.
 func (f *faultFile) short(o outcome, bufs [][]byte, off int64) (int, error) {
+	if o.wholeBlocks && off%DirectAlignment == 0 && len(bufs) == 1 && len(bufs[0]) == DirectAlignment {
+		return 0, o.err
+	}
 	total := 0
 	for _, b := range bufs {
 		n, err := f.File.WriteAt(b[:min(len(b), o.short-total)], off+int64(total))
