@@ -74,6 +74,10 @@ func (n *Node) cleanUp() {
 	}
 	if t.Failed() && n.Broker != nil {
 		t.Logf("output of %v:\n%s", n, n.tail())
+		if before := len(n.runs) - 2; before >= 0 && n.Log() == "" { // a node that keeps ending has just been started again
+			log := n.runs[before].Log()
+			t.Logf("output of its run before, of %d in all:\n%s", len(n.runs), log[max(0, len(log)-4000):])
+		}
 	}
 }
 
