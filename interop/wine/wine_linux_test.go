@@ -62,7 +62,7 @@ func TestOpenFiles(t *testing.T) {
 		f()
 	}
 	n.awaitGone("*/*-delete")
-	n.awaitGone("*/*/*.deleted")
+	n.awaitGone("*/*/*.[^o]*.deleted") // the mark of the inventory, *.ottla-ID.deleted, stays
 	n.Kill()
 	check(t, n.Up())
 	for topic, want := range map[string]int{"compacted": 2, "deleted": records, "moved": records} {
