@@ -93,7 +93,7 @@ func TestPrincipalsOfTokens(t *testing.T) {
 		"client in aud":           {access: Claims{"azp": nil, "aud": "console"}, want: ann + unknown},
 		"service":                 {access: Claims{"azp": "shop", "aud": "console"}, want: "User:ann"},
 		"service as a person":     {access: Claims{"azp": "shop", "sub": "sso/ann"}, want: "reserved"},
-		"other issuer":            {access: Claims{"iss": "https://other.test"}, want: "not ottla.sso.issuer"},
+		"other issuer":            {access: Claims{"iss": "https://other.test"}, want: "not the one in ottla.sso.issuer"},
 		"name at userinfo":        {access: Claims{"email": nil, "email_verified": nil}, want: ann + unknown},
 		"name nowhere":            {access: Claims{"email": nil}, noUserinfo: true, want: "no claim email"},
 		"verified at userinfo":    {access: Claims{"email_verified": nil}, want: ann + unknown},
@@ -110,8 +110,8 @@ func TestPrincipalsOfTokens(t *testing.T) {
 		"sub of Entra":         {set: bySub, id: Claims{"oid": "1", "ver": "2.0"}, want: "for Entra to oid"},
 
 		"version 1":               {set: entra + "https://sts.test/one/", access: version1("https://sts.test/one/"), want: ann + inRed},
-		"version 1, not expected": {set: entra, access: version1("https://sts.test/one/"), want: "not ottla.sso.issuer"},
-		"version 1, other tenant": {set: entra + "https://sts.test/two/", access: version1("https://sts.test/two/"), want: "not ottla.sso.issuer"},
+		"version 1, not expected": {set: entra, access: version1("https://sts.test/one/"), want: "not the one in ottla.sso.issuer"},
+		"version 1, other tenant": {set: entra + "https://sts.test/two/", access: version1("https://sts.test/two/"), want: "not the one in ottla.sso.issuer"},
 	})
 }
 

@@ -199,7 +199,7 @@ func TestBadFormValuesChangeNothing(t *testing.T) {
 		"create-topic replication-factor=65537":        "from 0 to 32767",
 		"produce value=x&partition=-2":                 "not a number",
 		"replay target=t&offset=0":                     "to itself",
-		"replay target=u&offset=stored":                "begins at an offset",
+		"replay target=u&offset=stored":                "must begin at an offset",
 		"add-partitions count=0":                       "not a number of partitions",
 		"alter-topic set=retention.ms":                 "not name=value",
 		"delete-records before=stored":                 "neither an offset",
