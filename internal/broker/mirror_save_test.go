@@ -61,7 +61,7 @@ func TestReversalKeepsTheOriginalsOfAnIncompleteCopy(t *testing.T) {
 				r.ConnectOld = func(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
 					return a.newClient(ctx, append(opts, kgo.WithHooks(fault))...)
 				}
-				if out, err := r.Run(t.Context()); !strings.Contains(fmt.Sprint(err), "only 1 of 2 records") {
+				if out, err := r.Run(t.Context()); !strings.Contains(fmt.Sprint(err), "only 1 of the 2 records") {
 					t.Fatalf("the reversal ends with %v: %+v", err, out)
 				}
 				a.awaitValues("t", "first", "second")
@@ -86,7 +86,7 @@ func TestReversalKeepsTheOriginalsOfATrimmedCopy(t *testing.T) {
 		r.ConnectOld = func(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
 			return a.newClient(ctx, append(opts, kgo.WithHooks(trim))...)
 		}
-		if _, err := r.Run(t.Context()); !strings.Contains(fmt.Sprint(err), "only 1 of 2 records") {
+		if _, err := r.Run(t.Context()); !strings.Contains(fmt.Sprint(err), "only 1 of the 2 records") {
 			t.Fatalf("the reversal ends with %v", err)
 		}
 		a.awaitValues("t", "first", "second")
