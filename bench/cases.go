@@ -172,7 +172,6 @@ func knees(with func(...string) []string) (list []*testCase) {
 	}
 	for _, shape := range [][2]int{{1, 100}, {10, 100}, {100, 1024}, {900, 1024}} {
 		for _, codec := range []string{"none", "zstd"} {
-			size := shape[0] * shape[1]
 			list = append(list, &testCase{
 				name: fmt.Sprintf("size-%dx%d-%s", shape[0], shape[1], codec), about: fmt.Sprintf("%d records of %d B a request, %s, acks=1, page cache", shape[0], shape[1], codec), setOttla: pageCache,
 				load: with(produceArgs(6, 4, 5, shape[0], shape[1], "1", "-z", codec)...), metrics: []metric{cpuPerRq, rqPerSec, mbPerSec, p99},
