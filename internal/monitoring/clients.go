@@ -16,9 +16,9 @@ const maxClientsBytes = 4 << 20
 // quotas makes the series of the accounts of client quotas.
 func (s *scrape) quotas() {
 	budget := int64(maxClientsBytes)
-	for series, f := range s.Quotas.Metrics() {
+	for _, f := range s.Quotas.Metrics() {
 		s.within(&budget, &s.omitted.clients, func() {
-			labels := []string{"client_id", label(series.ID), "quota", series.Quota, "user", label(series.User)}
+			labels := []string{"client_id", label(f.ID), "quota", f.Quota, "user", label(f.User)}
 			s.gauge("ottla_quota_limit", "The quota of an account.", f.Limit, labels...)
 			s.out.sample("ottla_quota_used_total", "What was charged to an account. Its rate has the unit of the quota.", prometheus.CounterValue, f.Used, labels)
 			s.out.sample("ottla_quota_throttled_seconds_total", "Sum of the throttle times of an account.", prometheus.CounterValue, f.Throttled.Seconds(), labels)

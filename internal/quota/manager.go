@@ -267,29 +267,3 @@ func (m *Manager) accept(name string, rate int32) time.Duration {
 	m.accepts[name] = a
 	return max(0, a.debt(now))
 }
-
-// Series names a line of Metrics. A name is empty if the quota does not tell
-// clients apart by it.
-type Series struct {
-	Quota string
-	Client
-}
-
-// Metric is the limit and the sums of an account. Used has the unit of its Kind.
-type Metric struct {
-	Limit, Used float64
-	Throttled   time.Duration
-}
-
-// Metrics lists the accounts, for metrics. The names are valid UTF-8.
-func (m *Manager) Metrics() map[Series]Metric {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	r, all := m.rules.Load(), make(map[Series]Metric, len(m.accounts))
-	for k, a := range m.accounts {
-		s := Series{keys[k.kind], Client{strings.ToValidUTF8(k.User, "?"), strings.ToValidUTF8(k.ID, "?")}}
-		_, limit := r.find(k.kind, k.Client)
-		all[s] = Metric{limit, all[s].Used + a.used, all[s].Throttled + a.throttled}
-	}
-	return all
-}
