@@ -108,38 +108,45 @@ func (l *Log) AbortedBetween(from, upTo int64) (found []logfile.AbortedTxn, err 
 	return found, err
 }
 
-func (l *Log) abortedTxns(from, upTo int64) ([]logfile.AbortedTxn, error) {
-	l.mu.Lock()
-	if err := l.usable(); err != nil || l.unmade {
+func (l *Log) abortedTxns(from, upTo int64) (found []logfile.AbortedTxn, _ error) {
+	for next, done := from, false; !done; {
+		l.mu.Lock()
+		if err := l.usable(); err != nil || l.unmade {
+			l.mu.Unlock()
+			return nil, err
+		}
+		i := l.nextWithAborts(next)
+		plan, last := l.planTxns(i), i == len(l.segments)-1
 		l.mu.Unlock()
-		return nil, err
-	}
-	first := floor(l.segments, from)
-	plans := make([]txnPlan, len(l.segments)-first)
-	for i := range plans {
-		plans[i] = l.planTxns(first + i)
-	}
-	l.mu.Unlock()
-	var found []logfile.AbortedTxn
-	for i := range plans {
-		done := false
-		err := l.eachAborted(&plans[i], func(t logfile.AbortedTxn) {
-			if !done && t.Last >= from && t.First < upTo {
+		err := l.eachAborted(&plan, func(t logfile.AbortedTxn) {
+			if !done && t.Last >= next && t.First < upTo {
 				found = append(found, t)
 			}
 			done = done || t.LastStable >= upTo
 		})
 		if err != nil {
 			if errors.Is(err, ErrStorage) {
-				l.noteUnreadable(max(from, plans[i].s.base), plans[i].generation, err)
+				l.noteUnreadable(max(from, plan.s.base), plan.generation, err)
 			}
 			return found, err
 		}
-		if done {
-			break
-		}
+		next, done = plan.below, done || last
 	}
 	return found, l.undecidedIn(from, upTo)
+}
+
+// nextWithAborts returns the number of the first segment from an offset on that may have aborted
+// transactions. The active segment always may. The caller holds mu.
+func (l *Log) nextWithAborts(offset int64) int {
+	if l.withAborts == nil {
+		for i, s := range l.segments {
+			if f := &s.foreignTxns; s.txns.Count > 0 || f.expected || len(f.instead) > 0 || i == len(l.segments)-1 {
+				l.withAborts = append(l.withAborts, i)
+			}
+		}
+	}
+	at, _ := slices.BinarySearch(l.withAborts, floor(l.segments, offset))
+	return l.withAborts[at]
 }
 
 // foreignTxns records the verification of transaction index entries that another process

@@ -122,6 +122,8 @@ type Log struct {
 	unsaved int64
 	// savedMs is the time at which the recovery point last moved.
 	savedMs int64
+	// withAborts is the cache of nextWithAborts, or nil. A closed segment gains no aborted transaction.
+	withAborts []int
 	// reach has the limits and the progress of compaction.
 	reach cleanerReach
 	// removals tells how far compaction has removed tombstones and markers.
@@ -424,7 +426,7 @@ func (l *Log) outOfRange(offset int64) error {
 // replaceSegments publishes a new list of segments. The caller holds write and
 // mu.
 func (l *Log) replaceSegments(list []*segment) {
-	l.segments = slices.Clip(list)
+	l.segments, l.withAborts = slices.Clip(list), nil
 	l.countSegments(len(list))
 }
 
