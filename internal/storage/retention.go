@@ -220,21 +220,20 @@ func (l *Log) belowStart() (gone []*segment, begin int64, err error) {
 // coveredUpTo returns how many of the first n segments may be removed. The producer
 // state of their batches must be in a snapshot that a recovery uses, even after a
 // crash that removed only some of them. This is a snapshot at or below the recovery
-// point, or one at the base of each segment that may then be the first. A snapshot
-// at the recovery point that is also the base of a segment is not sufficient: the
-// recovery reads the segment before it. The caller holds write and mu.
+// point, or one at the base of the first segment that stays, where a recovery finishes
+// the removal. The caller holds write and mu.
 func (l *Log) coveredUpTo(n int) int {
 	point := l.point
 	if l.dir.flusher != nil {
 		point = min(point, l.dir.pointOnDisk(l))
 	}
 	i, found := slices.BinarySearch(l.snapshots.offsets, point)
-	if !found || l.isBase(point) {
+	if !found || l.isBase(point) { // from a base, a recovery also reads the segment before it
 		i--
 	}
-	byBase := 0
-	for byBase < n && l.hasSnapshot(l.segments[byBase+1].base) {
-		byBase++
+	byBase := n
+	for byBase > 0 && !l.hasSnapshot(l.segments[byBase].base) {
+		byBase--
 	}
 	if i < 0 {
 		return byBase
