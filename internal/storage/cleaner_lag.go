@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"time"
+
+	"ottla/internal/config"
 )
 
 // This file enforces max.compaction.lag.ms. It uses the wall clock even while that clock is in doubt,
@@ -20,9 +22,7 @@ func (m *Manager) rollOverdue() (failed error) {
 	return failed
 }
 
-// rollOverdue rolls the log and takes a producer snapshot if records have waited longer than
-// max.compaction.lag.ms. A pass can end only at a segment base with a snapshot, and a log without
-// appends would never get one.
+// rollOverdue lets a pass reach the records that have waited longer than max.compaction.lag.ms.
 func (l *Log) rollOverdue() error {
 	c := l.config.Load()
 	if !c.Compact || c.CompactionPaused || c.MaxCompactionLagMs == math.MaxInt64 {
@@ -35,7 +35,16 @@ func (l *Log) rollOverdue() error {
 	l.mu.Unlock()
 	s, now := l.firstBeyondSnapshots(), l.env.nowMs()
 	due := s.size > 0 && l.lag(s, now) > c.MaxCompactionLagMs && now-s.createdMs > min(c.MaxCompactionLagMs, maxRollWait.Milliseconds())
-	if !ready || !due || l.mustGrow() || l.dir.reserve.gone.Load() && !l.dir.hasSpaceToRoll() {
+	if !ready || !due {
+		return nil
+	}
+	return l.rollForPass(c)
+}
+
+// rollForPass rolls the log and takes a producer snapshot. A pass can end only at a segment base with a
+// snapshot, and a log with few appends would never get one. The caller holds write.
+func (l *Log) rollForPass(c *config.Topic) error {
+	if l.active().size > 0 && l.mustGrow() || l.dir.reserve.gone.Load() && !l.dir.hasSpaceToRoll() {
 		return nil
 	}
 	l.mu.Lock()

@@ -173,11 +173,14 @@ func (c *Cleaner) pick(skip map[*Log]bool) (best cleanable, ok bool) {
 }
 
 // bounded shortens a pass to the offset from which a recovery can restore the producers. If that is
-// below the end of the pass, it first moves the log's recovery point.
+// below the end of the pass, it first provides a snapshot, and moves the log's recovery point.
 func (c *Cleaner) bounded(t cleanable) (cleanable, error) {
 	l := t.log
 	safe := l.recoverable(t.end)
 	if safe < t.end {
+		if err := l.snapshotAbove(t.dirty); err != nil {
+			return t, err
+		}
 		if err := l.dir.moveRecoveryPoint(l); err != nil {
 			return t, err
 		}
@@ -185,6 +188,16 @@ func (c *Cleaner) bounded(t cleanable) (cleanable, error) {
 	}
 	t.stopAt(append(slices.Clone(t.segments), &segment{base: t.end}), safe)
 	return t, nil
+}
+
+// snapshotAbove makes sure that some segment above an offset has a producer snapshot at its base.
+func (l *Log) snapshotAbove(offset int64) error {
+	l.write.Lock()
+	defer l.write.Unlock()
+	if err := l.usable(); err != nil || l.firstBeyondSnapshots().base > offset {
+		return err
+	}
+	return l.rollForPass(l.config.Load())
 }
 
 // once compacts the log that needs it most. more is false if none is due. A log that

@@ -14,8 +14,8 @@ import (
 // taken at segment bases during rolls. It also keeps a newer one from the last move of the recovery
 // point or the last clean close, so that recovery reads little of the active segment.
 //
-// A roll takes a snapshot only if the bytes appended since the last one are at least
-// the new snapshot's size. The snapshots together are therefore never larger than the
+// A roll takes a snapshot only if the segments since the last one at a base are at least as
+// large as the new snapshot. The snapshots together are therefore never larger than the
 // log, for any segment size and number of producers. The extra bytes that recovery
 // replays are at most the size of the snapshot. Kafka takes one per segment.
 //
@@ -78,10 +78,16 @@ func (l *Log) takeSnapshot(offset int64) {
 	l.snapshots.wanted.Store(false)
 }
 
-// takeRollSnapshot is takeSnapshot at the base of a new segment, if it is worth
-// its bytes.
+// takeRollSnapshot is takeSnapshot at the base of a new segment, if it is worth its bytes. A recent
+// snapshot inside a segment does not count, because compaction can end only at a base.
 func (l *Log) takeRollSnapshot(base int64) {
-	if l.snapshots.appended >= logfile.SnapshotBytes(len(l.producers.ByID)) {
+	missing := logfile.SnapshotBytes(len(l.producers.ByID))
+	for _, s := range slices.Backward(l.segments[:floor(l.segments, base)]) {
+		if missing -= s.size; missing <= 0 || l.hasSnapshot(s.base) {
+			break
+		}
+	}
+	if missing <= 0 {
 		l.takeSnapshot(base)
 	}
 }
