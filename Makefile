@@ -34,7 +34,7 @@ DIST     := GOTOOLCHAIN=go$(shell cat .go-version) $(GO) run . -root ../.. -out 
 	-image=$(IMAGE) -debs '$(CURDIR)/.peers/debian' -apt-sources '$(abspath $(APT_SOURCES))'
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test check test-long test-long-record test-long-steps cover sim-mirror sim-damage test-full quick unit slowest test-tools race race-all compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short operations-short operations operations-sites sim sim-bucket sim-durabilities mutants chaos migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
+.PHONY: help vulncheck build serve test check test-long test-long-record test-long-steps cover sim-mirror sim-damage test-full quick unit slowest test-tools race race-all compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short operations-short operations operations-sites sim sim-bucket sim-durabilities mutants chaos soak migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
 
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -204,6 +204,9 @@ mutants-txn: ## check that the model test of transactions finds each of its muta
 chaos: peers ## real processes under faults (as root on Linux); options: MINUTES=5 NODES=3 (3,3,5: three clusters at once) PACE=50ms
 	cd interop && OTTLA_CHAOS_MINUTES=$(or $(MINUTES),5) OTTLA_CHAOS_NODES=$(NODES) OTTLA_CHAOS_PACE=$(PACE) $(GO) test -v -count=1 -timeout 0 ./chaos
 
+soak: build ## three nodes with TLS under a steady load; checks each record, plots latency, memory and disk use (on Linux); options: DURATION=1h RATE=1000
+	cd interop && $(GO) run ./soak $(DURATION:%=-duration %) $(RATE:%=-rate %)
+
 migration: ## replace Apache Kafka by Ottla and go back, under load; options: CASE=4.4, 4.3, 3.9, kill or kerberos; OTTLA_BENCH=migration
 	scripts/peers.sh migration
 	OTTLA_TEST=full OTTLA_PEERS=required $(INTEROP) -timeout 90m -v -run '^TestTrip(Kerberos)?$$/$(CASE)' ./migration
@@ -271,4 +274,4 @@ image-pins: ## pin the current versions of the Debian packages in the image
 	cd tools/dist && $(DIST) -pin
 
 clean: ## remove build outputs
-	rm -rf ottla dist .peers .sim .times .conformance
+	rm -rf ottla dist .peers .sim .times .conformance .soak
