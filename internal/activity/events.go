@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"ottla/internal/facts"
 	"ottla/internal/logging"
@@ -35,6 +36,8 @@ const (
 	// maxEvents limits the events of one resource. The newest half always stays, because diagnoses need
 	// what has just happened without gaps. The clients share the older half.
 	maxEvents = 64
+	// episodeGap is the pause after which expired locks and dropped records begin a new event.
+	episodeGap = 5 * time.Minute
 	// Memory in bytes, without text.
 	historyBytes = 384
 	eventBytes   = 448
@@ -69,10 +72,12 @@ func (s *Store) Record(of Resource, e facts.Event) {
 	for _, text := range texts(&e) {
 		*text = logging.Clean(*text, maxDetail)
 	}
+	logged := e // add counts the earlier repetitions in, which the log has already
 	if of != (Resource{}) {
 		s.events.add(of, &e)
+		logged.Client = e.Client
 	}
-	s.write(of, &e)
+	s.write(of, &logged)
 }
 
 // texts lists the fields of an event that a client can influence.
@@ -127,7 +132,7 @@ func (h *history) add(e *facts.Event) {
 			e.Client = old.Client // a coordinator stores neither the user nor the software of a member
 		}
 		if repeats(e, old) {
-			e.First, e.Count = old.First, old.Count+1
+			e.First, e.Count, e.Records = old.First, old.Count+1, old.Records+e.Records
 			h.list = slices.Delete(h.list, i, i+1)
 			break
 		}
@@ -140,8 +145,11 @@ func (h *history) add(e *facts.Event) {
 }
 
 func repeats(e, old *facts.Event) bool {
+	if e.Kind == facts.LocksExpired || e.Kind == facts.RecordsDropped {
+		return e.Kind == old.Kind && e.Offsets.Topic == old.Offsets.Topic && e.Time.Sub(old.Time) < episodeGap
+	}
 	return (e.Kind == facts.Refused || e.Kind == facts.Denied) && e.Kind == old.Kind &&
-		e.Client == old.Client && e.Request == old.Request && e.Error == old.Error && e.Right == old.Right
+		e.Client == old.Client && e.Request == old.Request && e.Error == old.Error && e.Right == old.Right && e.NotAMember == old.NotAMember
 }
 
 // oldestOfNoisiest narrows the events down to those of the most frequent user, then address, kind and client id.

@@ -22,6 +22,9 @@ var messages = map[facts.Kind]string{
 	facts.OffsetsExpired:   "offsets of a group expired",
 	facts.OffsetsDeleted:   "offsets of a group were deleted",
 	facts.GroupDeleted:     "a group was deleted",
+	facts.LocksExpired:     "locks of a share group expired",
+	facts.RecordsDropped:   "a share group dropped records",
+	facts.PartitionsAdded:  "partitions were added to a topic",
 	facts.TopicCreated:     "a topic was created",
 	facts.TopicAutoCreated: "a topic was created automatically",
 	facts.TopicDeleted:     "a topic was deleted",
@@ -33,10 +36,11 @@ var messages = map[facts.Kind]string{
 	facts.Refused:          "a request was refused",
 }
 
-// write logs an event. An application's mistake is no fault of the node, so only an unexpected error is a warning.
+// write logs an event. An application's mistake is no fault of the node, so only an unexpected error and
+// dropped records are warnings.
 func (s *Store) write(of Resource, e *facts.Event) {
 	level, message := slog.LevelInfo, messages[e.Kind]
-	if e.Error == protocol.UnknownServerError.Name() {
+	if e.Error == protocol.UnknownServerError.Name() || e.Kind == facts.RecordsDropped {
 		level = slog.LevelWarn
 	}
 	if message == "" || !s.log.Enabled(context.Background(), level) {
@@ -66,6 +70,9 @@ func attributes(of Resource, e *facts.Event) []slog.Attr {
 		if o.Partitions > 1 {
 			attrs = append(attrs, slog.Int("partitions", o.Partitions))
 		}
+	}
+	if e.Records > 0 {
+		attrs = append(attrs, slog.Int64("records", e.Records))
 	}
 	if !e.Newest.IsZero() {
 		attrs = append(attrs, slog.Time("timestamp", e.Newest))

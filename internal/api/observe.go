@@ -147,6 +147,10 @@ func (h *Handler) observeChanges(r *Request) {
 		if req, ok := r.decoded.(*kmsg.CreateTopicsRequest); ok && !req.ValidateOnly {
 			h.recordCreated(r, facts.TopicCreated, resp)
 		}
+	case *kmsg.CreatePartitionsResponse:
+		if req, ok := r.decoded.(*kmsg.CreatePartitionsRequest); ok && !req.ValidateOnly {
+			h.recordExtended(r, req, resp)
+		}
 	case *kmsg.DeleteTopicsResponse:
 		for _, t := range resp.Topics {
 			if t.ErrorCode == 0 {
@@ -176,6 +180,18 @@ func (h *Handler) recordCreated(r *Request, kind facts.Kind, resp *kmsg.CreateTo
 	for _, t := range resp.Topics {
 		if t.ErrorCode == 0 {
 			h.record(r, activity.Topic(t.Topic), facts.Event{Kind: kind})
+		}
+	}
+}
+
+func (h *Handler) recordExtended(r *Request, req *kmsg.CreatePartitionsRequest, resp *kmsg.CreatePartitionsResponse) {
+	counts := map[string]int32{}
+	for _, t := range req.Topics {
+		counts[t.Topic] = t.Count
+	}
+	for _, t := range resp.Topics {
+		if t.ErrorCode == 0 {
+			h.record(r, activity.Topic(t.Topic), facts.Event{Kind: facts.PartitionsAdded, Detail: fmt.Sprintf("it has %d partitions now", counts[t.Topic])})
 		}
 	}
 }

@@ -118,9 +118,14 @@ func isDenial(c protocol.Code) bool { return slices.Contains(denials[:], c) }
 
 // recordRefusal leaves out denials. They are events of their user, so that nobody can add events to a resource without a right on it.
 func (h *Handler) recordRefusal(r *Request, of activity.Resource, c protocol.Code, refusal facts.Refusal, remedy string) {
-	if !isDenial(c) {
-		h.record(r, of, facts.Event{Kind: facts.Refused, Request: refusal.Request, Error: refusal.Error, Detail: refusal.Detail, Remedy: remedy})
+	if isDenial(c) {
+		return
 	}
+	e := facts.Event{Kind: facts.Refused, Request: refusal.Request, Error: refusal.Error, Detail: refusal.Detail, Remedy: remedy}
+	if commit, ok := r.decoded.(*kmsg.OffsetCommitRequest); ok && c == protocol.UnknownMemberID && commit.MemberID == "" {
+		e.NotAMember, e.Detail = true, "the group has members, and the client is not one of them"
+	}
+	h.record(r, of, e)
 }
 
 // resourceOf returns the transactional id or the group that a refused request is about, if there is one.

@@ -6,8 +6,8 @@ import "time"
 type Event struct {
 	Time time.Time `json:"time"`
 	Kind Kind      `json:"kind"`
-	// Count is at least 1. Repeated refusals and denials are one event, whose other fields describe the last
-	// repetition. First is the time of the first.
+	// Count is at least 1. Repeated refusals, denials, expired locks and dropped records are one event, whose other
+	// fields describe the last repetition. First is the time of the first.
 	Count int64     `json:"count"`
 	First time.Time `json:"first"`
 	// Client has caused the event, or is the member that it concerns. It is zero for the node's own work.
@@ -33,6 +33,10 @@ type Event struct {
 	PollIntervalMs int64 `json:"poll_interval_ms,omitempty"`
 	// Offsets is set for the kinds that say so.
 	Offsets Offsets `json:"offsets,omitzero"`
+	// Records counts the records of all repetitions, for the kinds that say so.
+	Records int64 `json:"records,omitempty"`
+	// NotAMember marks a commit that was refused because its sender has not joined the group.
+	NotAMember bool `json:"not_a_member,omitempty"`
 	// Newest is the largest timestamp in the last segment that retention has deleted.
 	Newest time.Time `json:"newest,omitzero"`
 	// Right is what a denied user lacks.
@@ -78,6 +82,10 @@ const (
 	OffsetsExpired Kind = "offsets_expired"
 	OffsetsDeleted Kind = "offsets_deleted"
 	GroupDeleted   Kind = "group_deleted"
+	// LocksExpired counts Records of a share group that were not acknowledged in time. Offsets.From is the group's start offset.
+	LocksExpired Kind = "locks_expired"
+	// RecordsDropped counts Records that a share group has given up without a dead letter. Offsets.From is one of them.
+	RecordsDropped Kind = "records_dropped"
 )
 
 // The events of a topic.
@@ -86,6 +94,7 @@ const (
 	// TopicAutoCreated is a topic that a client has only asked about (auto.create.topics.enable).
 	TopicAutoCreated Kind = "topic_auto_created"
 	TopicDeleted     Kind = "topic_deleted"
+	PartitionsAdded  Kind = "partitions_added"
 	// RecordsDeleted is a DeleteRecords request. Offsets has the old and the new log start offset.
 	RecordsDeleted Kind = "records_deleted"
 	// RetentionByTime and RetentionBySize are deletions by retention, with Offsets as for RecordsDeleted.

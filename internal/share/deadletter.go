@@ -116,6 +116,11 @@ func (p *partition) forward(ranges []inflight.Failure) (end int64, throttle time
 	img := o.Image() // one for the config and its user
 	l := letters{p: p, config: o.Config().ShareGroup(img.Configs(metadata.ResourceGroup, p.key.Group)), now: o.Now().UnixMilli()}
 	if !p.writesLetters(&l.config) {
+		for _, f := range ranges {
+			if f.Cause == inflight.Exhausted {
+				p.noteDropped(inflight.Dropped{Records: f.Len(), Last: f.Last})
+			}
+		}
 		return ranges[len(ranges)-1].Last + 1, 0, nil
 	}
 	writer, err := p.letterWriter(img, &l.config)

@@ -2,6 +2,8 @@ package share
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"ottla/internal/facts"
 	"ottla/internal/protocol"
@@ -53,4 +55,21 @@ func (m *Manager) openInFlight(key state.Key, stored *state.State) (_ []protocol
 		return nil, nil, false
 	}
 	return p.window.InFlight(), p.window.KeyOrder(p.readableEnd(), m.options.Elapsed()), true
+}
+
+// KeyOrders says what waits in the partitions that members read on this node, for each group that keeps keys in order.
+func (m *Manager) KeyOrders(groups []string) map[string][]facts.KeyOrder {
+	m.mu.Lock()
+	keys := slices.Collect(maps.Keys(m.partitions))
+	m.mu.Unlock()
+	all, img := map[string][]facts.KeyOrder{}, m.options.Image()
+	for _, key := range keys {
+		if t := img.TopicByID(key.TopicID); t != nil && slices.Contains(groups, key.Group) {
+			if _, order, _ := m.openInFlight(key, nil); order != nil && len(order.Blockers) > 0 {
+				order.Topic, order.Partition = t.Name, key.Partition
+				all[key.Group] = append(all[key.Group], *order)
+			}
+		}
+	}
+	return all
 }

@@ -152,6 +152,7 @@ func (p *partition) proceed() {
 		p.m.running.Go(p.sync)
 	}
 	if p.window != nil {
+		p.noteDropped(p.window.TakeDropped())
 		if !p.forwarding && p.window.Count(inflight.Archiving) > 0 {
 			p.forwarding = true
 			p.m.running.Go(p.forwardDeadLetters)
@@ -232,7 +233,7 @@ func (p *partition) expireBy(deadline, now time.Duration) {
 func (p *partition) expire() {
 	p.configure()
 	now := p.m.options.Elapsed()
-	p.m.counters.Expired.Add(p.window.Expire(now))
+	p.noteExpired(p.window.Expire(now))
 	if p.expiry = 0; p.keysKept <= now {
 		p.keysKept = 0
 	}

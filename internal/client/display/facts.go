@@ -61,6 +61,9 @@ func EventDetails(e facts.Event) string {
 	if e.Offsets.Partitions > 1 {
 		parts = append(parts, fmt.Sprint(e.Offsets.Partitions, " partitions in all"))
 	}
+	if e.Records > 0 {
+		parts = append(parts, fmt.Sprint("records: ", e.Records))
+	}
 	if !e.Newest.IsZero() {
 		parts = append(parts, "newest timestamp "+UnixMilli(e.Newest.UnixMilli()))
 	}

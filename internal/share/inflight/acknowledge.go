@@ -165,5 +165,8 @@ func (w *Window) fail(r *run, cause Cause) {
 		r.cause = cause
 		return
 	}
+	if cause == Exhausted {
+		w.dropped = Dropped{w.dropped.Records + r.Len(), r.Last}
+	}
 	w.move(r, Archived)
 }

@@ -55,6 +55,8 @@ type Window struct {
 	// Rules may be changed between calls.
 	Rules Rules
 
+	dropped Dropped
+
 	start, end int64
 	runs       []run  // ascending, without holes from start to end-1
 	changed    bool   // since the last call of Changes
