@@ -37,6 +37,9 @@ type account struct {
 	// For metrics.
 	used      float64
 	throttled time.Duration
+	// lastUse is Manager.uses at the last use, which may have read no clock. activeAt is the first scrape after it.
+	lastUse  uint64
+	activeAt time.Duration
 }
 
 // refill is steps 2 and 3. A new limit starts with a full credit.

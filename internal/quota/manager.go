@@ -35,6 +35,8 @@ type Manager struct {
 	accepts  map[string]account // max.connection.creation.rate by listener; "" is the broker
 	logins   map[string]int     // open connections by user; the limits of connections bound it
 	sweepAt  time.Duration      // the earliest time for the next search for idle accounts
+	// uses counts the uses of all accounts. scrapedUses is its value at the last call of Metrics.
+	uses, scrapedUses uint64
 }
 
 // New returns a manager without quotas. elapsed is a monotonic clock.
@@ -115,6 +117,7 @@ func (m *Manager) with(kind Kind, p *Payer, f func(a *account, now time.Duration
 			rate.account = a
 		}
 	}
+	m.noteUse(a)
 	a.refill(now, rate.window, rate.limit, kind < Mutation)
 	throttle := max(0, f(a, now))
 	a.throttled += throttle
@@ -129,7 +132,12 @@ func (m *Manager) chargeSmall(kind Kind, p *Payer, amount float64) bool {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return p.rates[kind].account.chargeUnclocked(amount, p.rates[kind].limit)
+	rate := &p.rates[kind]
+	charged := rate.account.chargeUnclocked(amount, rate.limit)
+	if charged {
+		m.noteUse(rate.account)
+	}
+	return charged
 }
 
 // window is the time whose quota a burst may use. Kafka does not count the running

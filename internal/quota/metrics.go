@@ -23,13 +23,18 @@ type Metric struct {
 	Series
 	Limit, Used float64
 	Throttled   time.Duration
-	paid        time.Duration
+	lastUse     uint64
+}
+
+func (m *Manager) noteUse(a *account) {
+	m.uses++
+	a.lastUse = m.uses
 }
 
 // Metrics drops the accounts of clients that have left, and lists the others. The most recently used
 // come first, because a scrape may have no room for all. The names are valid UTF-8.
 func (m *Manager) Metrics() []Metric {
-	byRecentUse := func(a, b Metric) int { return cmp.Compare(b.paid, a.paid) }
+	byRecentUse := func(a, b Metric) int { return cmp.Compare(b.lastUse, a.lastUse) }
 	return slices.SortedFunc(maps.Values(m.metricsBySeries()), byRecentUse)
 }
 
@@ -37,12 +42,18 @@ func (m *Manager) metricsBySeries() map[Series]Metric {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.elapsed()
-	m.drop(func(k key, a *account) bool { return k != k.keep(exactly) && a.idle(now-accountLife) })
+	m.drop(func(k key, a *account) bool {
+		if a.lastUse > m.scrapedUses {
+			a.activeAt = now
+		}
+		return k != k.keep(exactly) && now-a.activeAt >= accountLife && a.idle(now)
+	})
+	m.scrapedUses = m.uses
 	r, all := m.rules.Load(), make(map[Series]Metric, len(m.accounts))
 	for k, a := range m.accounts {
 		s := Series{keys[k.kind], Client{strings.ToValidUTF8(k.User, "?"), strings.ToValidUTF8(k.ID, "?")}}
 		_, limit := r.find(k.kind, k.Client)
-		all[s] = Metric{s, limit, all[s].Used + a.used, all[s].Throttled + a.throttled, a.paid}
+		all[s] = Metric{s, limit, all[s].Used + a.used, all[s].Throttled + a.throttled, max(all[s].lastUse, a.lastUse)}
 	}
 	return all
 }

@@ -8,7 +8,7 @@ import (
 
 func TestSeriesFollowTheClientsThatRun(t *testing.T) {
 	n := newNode(t)
-	n.set("client-id", Produce, 1000)
+	n.set("client-id", Produce, 1e9) // so that most uses read no clock
 	n.set("client-id=named", Produce, 1000)
 	want := func(ids ...string) {
 		t.Helper()
@@ -26,8 +26,9 @@ func TestSeriesFollowTheClientsThatRun(t *testing.T) {
 	}
 	want("running", "gone", "named")
 	n.now += accountLife
+	n.charge(Produce, Client{ID: "running"}, 10)
 	want("running", "named")
-	n.now += time.Minute
+	n.now += accountLife
 	want("named")
 	n.charge(Produce, Client{ID: "running"}, 10) // by the connection that had the dropped account
 	want("running", "named")
