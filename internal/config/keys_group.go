@@ -85,8 +85,8 @@ var groupKeys = []Key{
 		"Bytes per read when a coordinator loads a partition of __consumer_offsets.",
 		atLeast(1)),
 	key("offsets.retention.minutes", Int, "10080",
-		"Minutes that committed offsets outlive the last member of their group, or the last commit when the "+
-			"group never had members.",
+		"Minutes that a committed offset outlives both its commit and the last member of the group that "+
+			"subscribed to its topic.",
 		atLeast(1), used),
 	key("offsets.retention.check.interval.ms", Long, "600000",
 		"Milliseconds between two searches for expired committed offsets.",

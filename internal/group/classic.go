@@ -142,9 +142,7 @@ func (g *classicGroup) expires() bool {
 	return g.empty() || g.current == classicStable && g.protoType == consumerProtocolType && g.topics != nil
 }
 
-func (g *classicGroup) emptySince() (ms int64, ok bool) {
-	return g.since, g.protoType != "" && g.empty() && g.since >= 0
-}
+func (g *classicGroup) changedMs() int64 { return g.since }
 
 func (g *classicGroup) checkDelete() error {
 	if !g.empty() {

@@ -472,13 +472,9 @@ func TestSubscriptions(t *testing.T) {
 	same(t, "of another type, expires", g.expires(), false)
 	same(t, "of another type, delete offsets", g.checkDeleteOffsets(), error(protocol.NonEmptyGroup))
 	g.protoType = consumerProtocolType
-	_, since := g.emptySince()
-	same(t, "empty", since, false)
 	a.leave()
 	b.leave()
-	ms, since := g.emptySince()
-	same(t, "empty when all left", since, true)
-	same(t, "since", ms, e.at().Wall)
+	same(t, "since", g.changedMs(), e.at().Wall)
 	same(t, "expires when all left", g.expires(), true)
 	same(t, "w when all left", g.subscribed("w"), false)
 	same(t, "delete when all left", g.checkDelete(), nil)
@@ -691,8 +687,7 @@ func TestApplyClassic(t *testing.T) {
 		if err := e.m.Apply(recordOf(v), coordinator.Origin{}); err != nil {
 			t.Fatal(version, err)
 		}
-		_, known := g.emptySince()
-		same(t, "empty since", known, version >= 2)
+		same(t, "empty since", g.changedMs() > 0, version >= 2)
 	}
 	good := groupMetadataKey("g")
 	v := kmsg.GroupMetadataValue{Version: 3, Protocol: &name, Members: []kmsg.GroupMetadataValueMember{{MemberID: "m"}}}

@@ -52,6 +52,7 @@ type consumerGroup struct {
 	groupID string
 
 	epoch           int32
+	epochMs         int64 // the timestamp of the record with epoch
 	metadataHash    int64
 	assignmentEpoch int32
 	assignmentTime  int64 // in ms since 1970; 0 if written by Kafka 4.2 or older
@@ -200,12 +201,17 @@ func (g *consumerGroup) tombstones() []coordinator.Record {
 // touch does nothing. A commit does not count as a heartbeat in this protocol.
 func (*consumerGroup) touch(coordinator.Moment, string) {}
 
-// expires returns true. Offsets of unsubscribed topics expire even if the group has
-// members.
-func (*consumerGroup) expires() bool { return true }
+// expires implements group. Subscriptions are unknown until all regular expressions are matched.
+func (g *consumerGroup) expires() bool {
+	for regex := range g.regexUse {
+		if g.regexes[regex] == nil {
+			return false
+		}
+	}
+	return true
+}
 
-// emptySince returns false. In a consumer group, retention counts from each commit.
-func (*consumerGroup) emptySince() (ms int64, ok bool) { return 0, false }
+func (g *consumerGroup) changedMs() int64 { return g.epochMs }
 
 // topicsChanged does nothing. The next heartbeat checks the latest image.
 func (*consumerGroup) topicsChanged(coordinator.Moment, []metadata.TopicDelta) coordinator.Output {

@@ -14,7 +14,7 @@ func (m *Machine) fold(r coordinator.Record, key recordKey, id *string, value re
 	return foldInto(m, newConsumerGroup, r, key, id, value)
 }
 
-func (m *Machine) applyConsumerGroup(r coordinator.Record, _ coordinator.Origin) error {
+func (m *Machine) applyConsumerGroup(r coordinator.Record, o coordinator.Origin) error {
 	var key ConsumerGroupMetadataKey
 	var value ConsumerGroupMetadataValue
 	g, tombstone, err := m.fold(r, &key, &key.GroupID, &value)
@@ -23,7 +23,7 @@ func (m *Machine) applyConsumerGroup(r coordinator.Record, _ coordinator.Origin)
 	case tombstone:
 		m.dropGroup(key.GroupID)
 	default:
-		g.epoch, g.metadataHash = value.Epoch, value.MetadataHash
+		g.epoch, g.epochMs, g.metadataHash = value.Epoch, o.Timestamp, value.MetadataHash
 	}
 	return err
 }

@@ -135,9 +135,6 @@ func TestConsumerOffsetsOf(t *testing.T) {
 	if g.checkDelete() != nil || g.checkDeleteOffsets() != nil || !g.expires() || g.protocolType() != "consumer" {
 		t.Error("an empty group is in the way")
 	}
-	if _, ok := g.emptySince(); ok {
-		t.Error("offsets count from when the group became empty")
-	}
 	for _, r := range g.tombstones() {
 		e.do(coordinator.Output{Records: []coordinator.Record{r}})
 	}

@@ -24,8 +24,8 @@ func (m *Machine) expireLater(at coordinator.Moment) {
 //  1. A rebalancing group keeps all offsets (group.expires). Every group keeps the
 //     offsets of its subscribed topics.
 //  2. An offset with its own retention expires after that time. Other offsets expire
-//     offsets.retention.minutes after the group became empty. If the group has members
-//     or never had any, that time counts from the commit.
+//     offsets.retention.minutes after their commit, and after the last member that read
+//     their topic. Kafka waits for the latter only in an empty classic group.
 //  3. An offset that an open transaction may change is kept.
 //  4. The progress of a share group counts as offsets, but ends only with its topics. A
 //     group that returned without it would skip the records that wait for it.
@@ -36,6 +36,7 @@ func (m *Machine) expireLater(at coordinator.Moment) {
 // topic was deleted.
 func (m *Machine) expire(at coordinator.Moment, _ timerKey) coordinator.Output {
 	m.expireLater(at)
+	m.noteUnread()
 	out := m.forgetTopics(at, nil)
 	for _, id := range m.sorted() {
 		g := m.groups[id]
@@ -88,17 +89,39 @@ const never int64 = math.MaxInt64
 func (m *Machine) expiry(at coordinator.Moment, g group, topic string, partition int32) int64 {
 	offsets := m.offsets[g.id()]
 	c := offsets.committed[topic][partition]
-	since, empty := g.emptySince()
 	switch {
 	case offsets.unstable(topic, partition), c.mirrored && at.Image.MirrorsGroup(g.id()):
 		return never
 	case c.expires >= 0:
 		return c.expires
-	case !empty:
-		since = c.timestamp
 	}
-	retention := m.config().Groups.OffsetsRetention.Milliseconds()
+	since, retention := max(c.timestamp, m.unreadSince(g, topic)), m.config().Groups.OffsetsRetention.Milliseconds()
 	return min(since, never-retention) + retention
+}
+
+type groupTopic struct{ group, topic string }
+
+// unreadSince returns a time since which no member has subscribed to a topic. The members that read
+// other topics may change again and again, and must not keep its offsets for ever.
+func (m *Machine) unreadSince(g group, topic string) int64 {
+	if ms, noted := m.unread[groupTopic{g.id(), topic}]; noted && !g.empty() {
+		return ms
+	}
+	return g.changedMs()
+}
+
+// noteUnread finds the topics of which groups with members have offsets, but no subscription.
+func (m *Machine) noteUnread() {
+	unread := map[groupTopic]int64{}
+	for id, offsets := range m.offsets {
+		g := m.groups[id]
+		for topic := range offsets.committed {
+			if g != nil && !g.empty() && !m.keeps(g, topic) {
+				unread[groupTopic{id, topic}] = m.unreadSince(g, topic)
+			}
+		}
+	}
+	m.unread = unread
 }
 
 // forgetTopics deletes the offsets of deleted topics. If topics is nil, it checks all

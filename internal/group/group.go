@@ -61,9 +61,9 @@ type group interface {
 	touch(at coordinator.Moment, memberID string)
 	// expires reports whether offsets may expire in the current state (KIP-211).
 	expires() bool
-	// emptySince returns when the group became empty, in ms (Moment.Wall), for offset
-	// expiry (KIP-211). If ok is false, retention counts from each offset's commit.
-	emptySince() (ms int64, ok bool)
+	// changedMs returns a time (Moment.Wall) since which no member has left or changed its
+	// subscription, or at most 0 if the log has none. The log keeps it for the next coordinator.
+	changedMs() int64
 	// loaded starts the sessions of a loaded group.
 	loaded(at coordinator.Moment) coordinator.Output
 	// topicsChanged notifies the group of topic changes. See Machine.TopicsChanged.

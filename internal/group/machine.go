@@ -40,6 +40,8 @@ type Machine struct {
 	stateJobs map[string]*stateJob
 	// silent has the groups that were loaded with members, until a member sends a request. It is soft.
 	silent map[string]bool
+	// unread has what the last expiry check has found for unreadSince. It is soft.
+	unread map[groupTopic]int64
 
 	mirrorVersions coordinator.MirrorVersions
 

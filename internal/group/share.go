@@ -86,7 +86,7 @@ func (g *shareGroup) size() int                      { return len(g.members) }
 func (*shareGroup) subscribed(string) bool           { return false }
 func (*shareGroup) touch(coordinator.Moment, string) {}
 func (*shareGroup) expires() bool                    { return false }
-func (*shareGroup) emptySince() (int64, bool)        { return 0, false }
+func (*shareGroup) changedMs() int64                 { return 0 }
 func (*shareGroup) checkFetch(*string, int32) error  { return nil }
 func (*shareGroup) checkDeleteOffsets() error        { return protocol.GroupIDNotFound }
 

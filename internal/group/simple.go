@@ -38,8 +38,8 @@ func (g *simple) tombstones() []coordinator.Record {
 
 func (g *simple) touch(coordinator.Moment, string) {}
 
-func (g *simple) expires() bool             { return true }
-func (g *simple) emptySince() (int64, bool) { return 0, false }
+func (g *simple) expires() bool    { return true }
+func (g *simple) changedMs() int64 { return 0 }
 
 func (g *simple) loaded(coordinator.Moment) coordinator.Output { return coordinator.Output{} }
 

@@ -36,6 +36,7 @@ type streamsGroup struct {
 	groupID string
 
 	meta       streams.MetadataValue
+	metaMs     int64 // the timestamp of the record with meta
 	assignment streams.TargetAssignmentMetadataValue
 	topology   *streamsTopology // noTopology until its record is applied
 	members    map[string]*streamsMember
@@ -171,7 +172,7 @@ func (g *streamsGroup) checkDelete() error {
 func (*streamsGroup) checkDeleteOffsets() error        { return nil }
 func (*streamsGroup) touch(coordinator.Moment, string) {}
 func (*streamsGroup) expires() bool                    { return true }
-func (*streamsGroup) emptySince() (int64, bool)        { return 0, false }
+func (g *streamsGroup) changedMs() int64               { return g.metaMs }
 
 func (*streamsGroup) topicsChanged(coordinator.Moment, []metadata.TopicDelta) coordinator.Output {
 	return coordinator.Output{}

@@ -29,7 +29,7 @@ const keptTask = 256
 // names.
 func decodedSize(v recordschema.Value) int { return 16 * len(v.AppendTo(nil, recordVersion)) }
 
-func (m *Machine) applyStreamsGroup(r coordinator.Record, _ coordinator.Origin) error {
+func (m *Machine) applyStreamsGroup(r coordinator.Record, o coordinator.Origin) error {
 	var key streams.MetadataKey
 	var value streams.MetadataValue
 	g, tombstone, err := foldInto(m, newStreamsGroup, r, &key, &key.GroupID, &value)
@@ -38,7 +38,7 @@ func (m *Machine) applyStreamsGroup(r coordinator.Record, _ coordinator.Origin) 
 	case tombstone:
 		m.dropGroup(key.GroupID)
 	default:
-		g.meta = value
+		g.meta, g.metaMs = value, o.Timestamp
 	}
 	return err
 }
