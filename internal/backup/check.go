@@ -17,7 +17,7 @@ import (
 
 // checker finds out which point can be restored.
 //
-//  1. It lists the cluster's objects.
+//  1. It lists the cluster's objects, a range of partitions at a time.
 //  2. It compares the listing with the current heads, with the newest series, and with one older
 //     series, each in turn. So its requests do not grow with the retention.
 //  3. It reads a few of these objects whole, and all that were found damaged or unreadable before.
@@ -39,6 +39,9 @@ const (
 	// maxSearched is the number of series in which a check looks for a whole point. The next goes on.
 	maxSearched = 8
 )
+
+// rangeSize is the number of listed objects that a check keeps in memory, at about 40 bytes each.
+const rangeSize = 400_000
 
 // checked is the result of a check.
 type checked struct {
@@ -119,18 +122,21 @@ func (k *checker) check(ctx context.Context) (*checked, error) {
 		return nil, err
 	}
 	r.repair(ctx)
+	r.result.bytes += r.listing.DataBytes
 	return &r.result, nil
 }
 
 // round is one check.
 type round struct {
 	*checker
-	result   checked
-	listing  extent.Sizes
-	series   [][]point.Name
-	extra    int // the index of the older series, or -1
-	suspects []string
-	heads    []extent.Head
+	result  checked
+	listing extent.Sizes
+	series  [][]point.Name
+	extra   int // the index of the older series, or -1
+	// listedSuspects tells for each suspect whether EachRange has listed it.
+	suspects       []string
+	listedSuspects map[string]bool
+	heads          []extent.Head
 	// faulty are the partitions whose heads need a repair.
 	faulty []extent.Key
 
@@ -164,15 +170,26 @@ func (r *round) list(ctx context.Context) (err error) {
 	if r.heads, err = r.catalog.Heads(ctx); err != nil {
 		return err
 	}
-	r.listing.Root = r.catalog.Store
-	for _, prefix := range []string{extent.Data, point.Packs} {
-		bytes, err := r.listing.Add(ctx, prefix)
-		if err != nil {
-			return err
-		}
-		r.result.bytes += bytes
+	r.listedSuspects = map[string]bool{}
+	for _, object := range r.suspects {
+		r.listedSuspects[object] = false
 	}
-	return nil
+	r.listing.Root, r.listing.RangeSize, r.listing.Listed = r.catalog.Store, rangeSize, r.noteListed
+	r.result.bytes, err = r.listing.Add(ctx, point.Packs)
+	return err
+}
+
+func (r *round) noteListed(object string) {
+	if _, suspect := r.listedSuspects[object]; suspect {
+		r.listedSuspects[object] = true
+	}
+}
+
+// eachRange calls check with a Checker for each range of the partitions. It ignores faults until check sets Fault.
+func (r *round) eachRange(ctx context.Context, probe point.Probe, check func(*point.Checker) error) error {
+	return r.listing.EachRange(ctx, func(partitions extent.Range) error {
+		return check(&point.Checker{Root: r.catalog.Store, Probe: probe, Fault: func(error) {}, Range: partitions})
+	})
 }
 
 // listPoints also returns points that the bucket should have, and does not list.
@@ -191,29 +208,64 @@ func (r *round) listPoints(ctx context.Context) ([]point.Name, error) {
 	return slices.Compact(names), err
 }
 
+// wholePoints has, by the index of a series, the points that are whole in all ranges so far.
+type wholePoints map[int][]point.Name
+
+func (w wholePoints) check(ctx context.Context, c *point.Checker, series [][]point.Name, i int) error {
+	if i < 0 {
+		return nil
+	}
+	whole, err := c.Series(ctx, series[i])
+	if before, checked := w[i]; checked {
+		whole = slices.DeleteFunc(whole, func(n point.Name) bool { return !slices.Contains(before, n) })
+	}
+	w[i] = whole
+	return err
+}
+
+// compareUsual does what each check needs, with one listing. faults are those of the heads and the newest series.
+func (r *round) compareUsual(ctx context.Context, whole wholePoints) (faults []error, err error) {
+	r.faulty = nil
+	heads := point.OfHeads(point.Name{}, nil, r.heads)
+	err = r.eachRange(ctx, r.probe, func(c *point.Checker) error {
+		ignore := c.Fault
+		c.Fault = func(err error) { faults = append(faults[:min(len(faults), maxSuspects)], err) }
+		faulty, err := c.Point(ctx, heads)
+		if r.faulty = append(r.faulty, faulty...); err != nil {
+			return err
+		}
+		if err := whole.check(ctx, c, r.series, len(r.series)-1); err != nil {
+			return err
+		}
+		c.Fault = ignore
+		return whole.check(ctx, c, r.series, r.extra)
+	})
+	return faults, err
+}
+
 // compare is step 2.
-func (r *round) compare(ctx context.Context) (err error) {
-	var faults []error
-	c := point.Checker{Root: r.catalog.Store, Probe: r.probe, Fault: func(err error) { faults = append(faults[:min(len(faults), maxSuspects)], err) }}
-	if r.faulty, err = c.Point(ctx, point.OfHeads(point.Name{}, nil, r.heads)); err != nil {
+func (r *round) compare(ctx context.Context) error {
+	whole := wholePoints{}
+	faults, err := r.compareUsual(ctx, whole)
+	if err != nil {
 		return err
 	}
 	r.result.whole = point.Name{}
 	searched := 0
 	for i, names := range slices.Backward(r.series) {
-		age := len(r.series) - 1 - i
-		if age > 0 && i != r.extra && (r.result.whole != point.Name{} || searched >= maxSearched || r.older[names[0].Series] == len(names)) {
-			continue
+		if _, usual := whole[i]; !usual {
+			if r.result.whole != (point.Name{}) || searched >= maxSearched || r.older[names[0].Series] == len(names) {
+				continue
+			}
+			if err := r.eachRange(ctx, r.probe, func(c *point.Checker) error { return whole.check(ctx, c, r.series, i) }); err != nil {
+				return err
+			}
 		}
 		searched++
-		whole, err := c.Series(ctx, names)
-		if err != nil {
-			return err
+		if r.older[names[0].Series] = len(names) - len(whole[i]); len(whole[i]) > 0 && r.result.whole == (point.Name{}) {
+			r.result.whole = whole[i][len(whole[i])-1]
 		}
-		if r.older[names[0].Series] = len(names) - len(whole); len(whole) > 0 && r.result.whole == (point.Name{}) {
-			r.result.whole = whole[len(whole)-1]
-		}
-		if age == 0 {
+		if i == len(r.series)-1 {
 			r.judgeNewest(names[len(names)-1], faults)
 		}
 	}
@@ -296,7 +348,7 @@ func (r *round) keepSuspects(ctx context.Context) error {
 	return r.changeSuspects(ctx, func(suspects []string) []string {
 		suspects = slices.DeleteFunc(suspects, func(object string) bool {
 			verdict, read := r.verdicts[object]
-			return slices.Contains(r.suspects, object) && (read && verdict == nil || !r.listing.Has(object))
+			return slices.Contains(r.suspects, object) && (read && verdict == nil || !r.listing.Has(object) && !r.listedSuspects[object])
 		})
 		for object, verdict := range r.verdicts {
 			if verdict != nil {

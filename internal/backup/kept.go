@@ -200,18 +200,27 @@ func (r *round) checkAsides(ctx context.Context) error {
 		return err
 	}
 	r.kept.CompareAndSwap(nil, &kept)
+	asides := r.catalog.Asides()
+	if len(asides)+len(kept) == 0 {
+		return nil
+	}
+	return r.eachRange(ctx, r.listing.Probe, func(c *point.Checker) error { return r.judgeAsides(ctx, c, asides, kept) })
+}
+
+func (r *round) judgeAsides(ctx context.Context, c *point.Checker, asides []*extent.Head, kept []kept) error {
 	judge := func(name string, p *point.Point, err error) error {
 		var broken []extent.Key
 		if err == nil {
-			broken, err = (&point.Checker{Root: r.catalog.Store, Probe: r.listing.Probe, Fault: func(error) {}}).Point(ctx, p)
+			broken, err = c.Point(ctx, p)
 		}
 		if len(broken) == 0 && !extent.IsDamage(err) && !errors.Is(err, point.ErrNoPoint) {
 			return err
 		}
-		r.result.damagedAsides = append(r.result.damagedAsides, name)
+		if !slices.Contains(r.result.damagedAsides, name) {
+			r.result.damagedAsides = append(r.result.damagedAsides, name)
+		}
 		return nil
 	}
-	asides := r.catalog.Asides()
 	for _, h := range asides[:min(len(asides), maxListed)] {
 		p, _, err := point.ReadAside(ctx, r.catalog.Store, extent.AsideName(h))
 		if err := judge(extent.AsideName(h), p, err); err != nil {

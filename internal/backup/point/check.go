@@ -25,6 +25,8 @@ type Checker struct {
 	Probe Probe
 	// Fault is called with each *extent.DamageError, never by two goroutines at once.
 	Fault func(error)
+	// Range has the partitions that are checked. The others count as intact.
+	Range extent.Range
 
 	mu sync.Mutex
 	// intact has the verdicts on what heads name. That on a page includes what it lists.
@@ -78,6 +80,7 @@ func (c *Checker) Point(ctx context.Context, p *Point) ([]extent.Key, error) {
 
 func (c *Checker) partitions(ctx context.Context, p *Point, keys []extent.Key, badPacks map[int64]bool) (map[extent.Key]bool, error) {
 	broken := map[extent.Key]bool{}
+	keys = slices.DeleteFunc(slices.Clone(keys), func(k extent.Key) bool { return !c.Range.Has(k) })
 	w := walk{c, make(chan struct{}, checkers), make(chan struct{}, pageReaders)}
 	return broken, xsync.Each(ctx, checkers, keys, func(ctx context.Context, k extent.Key) error {
 		intact, err := w.refs(ctx, extent.Objects{Store: c.Root, Key: k}, p.Refs(k), true)
