@@ -112,13 +112,20 @@ func (c *Catalog) fullSweepDue(ctx context.Context) (bool, error) {
 	return max(age, -age) >= c.service.options.Config().Bucket.SweepInterval.Milliseconds(), err
 }
 
-func (c *Catalog) sweepEach(ctx context.Context, horizon Horizon, pending map[extent.Key]bool) error {
+// maxFailedSweeps is the number of partitions in a row that may fail before a round ends.
+const maxFailedSweeps = 8
+
+// sweepEach goes on after a partition has failed. Each round begins at another one, so that even many
+// failing partitions keep no other from its turn.
+func (c *Catalog) sweepEach(ctx context.Context, horizon Horizon, pending map[extent.Key]bool) (failed error) {
 	keep := map[extent.Key][]*extent.Head{}
 	for _, h := range horizon.Keep {
 		keep[h.Key] = append(keep[h.Key], h)
 	}
-	for i := range horizon.Heads {
-		h, objects := &horizon.Heads[i], c.service.objects(&horizon.Heads[i])
+	first, inARow := int(c.service.random()%uint64(len(horizon.Heads))), 0
+	for i := 0; i < len(horizon.Heads) && inARow < maxFailedSweeps; i++ {
+		h := &horizon.Heads[(first+i)%len(horizon.Heads)]
+		objects := c.service.objects(h)
 		err := objstore.DeleteAll(ctx, objects.Store, garbage(ctx, objects, h, keep[h.Key]))
 		if extent.IsDamage(err) { // what the page names is unknown, so all stays; the check reports it
 			continue
@@ -128,11 +135,13 @@ func (c *Catalog) sweepEach(ctx context.Context, horizon Horizon, pending map[ex
 			err = c.write(ctx, func(m *machine, img *metadata.Image) []coordinator.Record { return m.noteSwept(img, h, last) })
 		}
 		if err != nil {
-			return err
+			failed, inARow = err, inARow+1
+			continue
 		}
+		inARow = 0
 		delete(pending, h.Key)
 	}
-	return nil
+	return failed
 }
 
 // garbage iterates over the keys of a partition's objects that may go. An error ends the loop.
