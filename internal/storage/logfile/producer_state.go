@@ -132,7 +132,9 @@ type Producers struct {
 	// firsts has the first batches of unknown producers that were not appended yet.
 	firsts []FirstBatch
 	// finished counts the producers that are Finished.
-	finished int
+	finished int32
+	// peak is the most producers that ByID has had.
+	peak int32
 }
 
 // Reset removes all producers.
@@ -144,6 +146,7 @@ func (s *Producers) put(p *Producer) {
 		s.ByID = make(map[int64]*Producer)
 	}
 	s.ByID[p.ID] = p
+	s.peak = max(s.peak, int32(len(s.ByID)))
 	s.count(p, +1)
 }
 
@@ -154,9 +157,9 @@ func (s *Producers) Forget(p *Producer) {
 }
 
 // Finished returns the number of producers that are Finished.
-func (s *Producers) Finished() int { return s.finished }
+func (s *Producers) Finished() int { return int(s.finished) }
 
-func (s *Producers) count(p *Producer, sign int) {
+func (s *Producers) count(p *Producer, sign int32) {
 	if p.Finished() {
 		s.finished += sign
 	}
@@ -251,6 +254,19 @@ func (s *Producers) Expire(nowMs, expiryMs int64) {
 		if p.expired(nowMs, expiryMs) {
 			s.Forget(p)
 		}
+	}
+	s.shrink()
+}
+
+// shrink replaces a map that is mostly empty. A map keeps the memory of its peak, and the peaks of all logs would add up.
+func (s *Producers) shrink() {
+	if 4*len(s.ByID) >= int(s.peak) {
+		return
+	}
+	old := s.ByID
+	s.ByID, s.peak, s.finished = nil, 0, 0
+	for _, p := range old {
+		s.put(p)
 	}
 }
 
