@@ -10,6 +10,7 @@ import (
 	"ottla/internal/acl"
 	"ottla/internal/budgets"
 	"ottla/internal/controller"
+	"ottla/internal/metadata"
 	"ottla/internal/monitoring"
 	"ottla/internal/security"
 )
@@ -21,7 +22,7 @@ func (n *Node) Budgets() *budgets.Monitor { return n.budgets }
 func (n *Node) watchBudgets() {
 	n.budgets.Watch(n.server.Budgets, n.activity.Budgets, n.partitionBudget, monitoring.ScrapeBudget(&n.metrics, n.static.Ottla.MemoryMax))
 	if n.static.BrokerRole {
-		n.budgets.Watch(n.groups.Budgets, n.transactions.Budgets, n.shares.Budgets, n.handler.Sessions.Budgets, n.producerBudget, n.segmentBudget, n.bufferBudget)
+		n.budgets.Watch(n.groups.Budgets, n.transactions.Budgets, n.shares.Budgets, n.handler.Sessions.Budgets, n.producerBudget, n.segmentBudget, n.bufferBudget, n.groupConfigBudget)
 	}
 	if n.monitoring != nil {
 		n.budgets.Watch(n.monitoring.Budgets)
@@ -64,6 +65,10 @@ func (n *Node) partitionBudget(u *budgets.Uses) {
 			}
 		},
 	}
+}
+
+func (n *Node) groupConfigBudget(u *budgets.Uses) {
+	u[budgets.GroupConfigs] = budgets.Use{Used: int64(n.controller.Image().CountResources(metadata.ResourceGroup)), Limit: controller.MaxNamedResources}
 }
 
 func (n *Node) producerBudget(u *budgets.Uses) {

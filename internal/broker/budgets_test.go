@@ -296,6 +296,24 @@ func TestBudgetOfPartitions(t *testing.T) {
 	})
 }
 
+func TestBudgetOfGroupConfigs(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, w *world) {
+		n := w.start()
+		defer w.close(n)
+		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+		for i := range 8000 {
+			req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{
+				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: fmt.Sprint("job-", i),
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
+			})
+		}
+		ask[*kmsg.IncrementalAlterConfigsResponse](w.connect(n), 1, req)
+		synctest.Wait()
+		budgettest.Want(t, n.budgets, budgets.GroupConfigs, health.StateWarning, "")
+	})
+}
+
 func TestBudgetOfSegments(t *testing.T) {
 	withLittleMemory(t, 1, func(t *testing.T, _ *world, n *Node, c *client) {
 		c.mustCreate("tiny", 1, "segment.index.bytes", "4")

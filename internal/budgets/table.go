@@ -18,6 +18,7 @@ const (
 	ShareStates
 	ShareMemory
 	ShareSessions
+	GroupConfigs
 	Connections
 	TLSConnections
 	Logins
@@ -127,6 +128,12 @@ var table = [Count]Row{
 		What:    "members of share groups that fetch from the broker",
 		AtLimit: "new sessions get SHARE_SESSION_LIMIT_REACHED",
 		advice:  "run fewer members",
+	},
+	GroupConfigs: {
+		Name: "group_configs", Unit: "groups", Key: "none", capped: true,
+		What:    "the groups that have configs, which outlive their groups; at most 10,000",
+		AtLimit: "further groups get POLICY_VIOLATION for their configs",
+		advice:  "delete the configs of groups that no longer exist with 'ottla group prune-configs'",
 	},
 	Connections: {
 		Name: "connections", Unit: "connections", Key: "max.connections", kind: limitWithFinding,

@@ -18,5 +18,6 @@ ottla group reset-offsets billing --topic orders --to-datetime 2026-01-31T12:00:
 	}
 	l := a.linkFlags(cmd.PersistentFlags())
 	cmd.AddCommand(a.groupList(l), a.groupDescribe(l), a.groupLag(l), a.groupConfig(l), a.groupResetOffsets(l), a.groupDelete(l), a.groupDeleteOffsets(l), a.groupRedrive(l))
+	cmd.AddCommand(a.groupPruneConfigs(l))
 	return cmd
 }

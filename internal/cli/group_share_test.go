@@ -39,6 +39,13 @@ func TestShareAndStreamsGroups(t *testing.T) {
 	}
 	expect("group config q --set share.delivery.count.limit=10", 0, "altered group q")
 	expect("group config q", 0, "share.delivery.count.limit 10 group")
+	expect("group config job-1 job-2 other --set share.delivery.count.limit=9", 0, "")
+	expect("group reset-offsets job-2 --topic t --to-earliest --execute", 0, "")
+	expect("group prune-configs job-*", 0, "^GROUP DELETED job-1 false Nothing was deleted")
+	expect("group prune-configs job-* --execute", 0, "^GROUP DELETED job-1 true$")
+	expect("group prune-configs job-*", 0, "^No group matches")
+	expect("group config job-2 other", 0, "limit 9 .* share.delivery.count.limit 9 ")
+	expect("group delete job-2", 0, "")
 	expect("group reset-offsets q --share -t t --to-earliest --execute", 0, " t 0 - - 0 ")
 	expect("consume t --share-group q -c 2 --ack release", 0, "^a b$")
 	expect("group describe q", 0, " no members records in flight .* t 0 available [2-5] 0 [1-4] [1-9] -") // the client may have fetched once more

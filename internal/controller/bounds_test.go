@@ -118,7 +118,7 @@ func TestNamedResourcesAreBounded(t *testing.T) {
 		return c.IncrementalAlterConfigs(t.Context(), req).Resources
 	}
 	const group = "consumer.session.timeout.ms"
-	for from := 0; from < maxNamedResources; from += 5000 {
+	for from := 0; from < MaxNamedResources; from += 5000 {
 		var names []string
 		for i := range 5000 {
 			names = append(names, fmt.Sprint("g", from+i))

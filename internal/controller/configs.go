@@ -146,10 +146,10 @@ func alterEach(v *view, all []alteration, replace bool) (records []metadata.Mess
 // name 850,000 topics, which took 5 s under the controller's lock.
 const maxMissing = 1000
 
-// maxNamedResources limits the number of groups with configs, and separately of client
+// MaxNamedResources limits the number of groups with configs, and separately of client
 // metrics subscriptions. They need not exist, so a client could otherwise create any
 // number.
-const maxNamedResources = 10_000
+const MaxNamedResources = 10_000
 
 // namedResources counts the resources that exist only through their configs.
 type namedResources struct {
@@ -159,20 +159,21 @@ type namedResources struct {
 
 func newResources(img *metadata.Image) *namedResources { return &namedResources{img: img} }
 
-// check refuses a new resource when there are maxNamedResources of its kind.
+// check refuses a new resource when there are MaxNamedResources of its kind.
 func (n *namedResources) check(at metadata.ConfigResource) error {
 	if at.Type != metadata.ResourceGroup && at.Type != metadata.ResourceClientMetrics || len(n.img.Configs(at.Type, at.Name)) > 0 {
 		return nil
 	}
 	if n.count == nil {
 		n.count = map[metadata.ResourceType]int{}
-		for resource := range n.img.AllConfigs() {
-			n.count[resource.Type]++
+		for _, kind := range []metadata.ResourceType{metadata.ResourceGroup, metadata.ResourceClientMetrics} {
+			n.count[kind] = n.img.CountResources(kind)
 		}
 	}
-	if n.count[at.Type] >= maxNamedResources {
+	if n.count[at.Type] >= MaxNamedResources {
 		return protocol.Errorf(protocol.PolicyViolation,
-			"At most %d groups, and as many client metrics subscriptions, can have configs. Delete the configs of those that are no longer used.", maxNamedResources)
+			"At most %d groups, and as many client metrics subscriptions, can have configs. Delete the configs of those that are no longer used, "+
+				"for groups with 'ottla group prune-configs'.", MaxNamedResources)
 	}
 	n.count[at.Type]++
 	return nil

@@ -185,6 +185,14 @@ func (img *Image) ResourceNames(kind ResourceType) iter.Seq[string] {
 	}
 }
 
+// CountResources returns the number of resources of one type that have configs.
+func (img *Image) CountResources(kind ResourceType) (n int) {
+	for range img.ResourceNames(kind) {
+		n++
+	}
+	return n
+}
+
 // MigratesFromZooKeeper tells whether a migration has begun and is not finalized (KIP-866).
 func (img *Image) MigratesFromZooKeeper() bool {
 	const migration, preMigration = 1, 2
