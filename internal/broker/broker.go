@@ -34,6 +34,7 @@ import (
 	"ottla/internal/mirror"
 	"ottla/internal/monitoring"
 	"ottla/internal/objstore"
+	"ottla/internal/overdue"
 	"ottla/internal/quota"
 	"ottla/internal/record"
 	"ottla/internal/repairs"
@@ -95,6 +96,7 @@ type Node struct {
 	stopChecks stopChecks
 	reported   reported
 	repairs    *repairs.Log
+	overdue    overdue.Monitor
 	budgets    *budgets.Monitor
 	activity   *activity.Store
 	wasFull    sync.Map // of dirs; see staysFull

@@ -173,7 +173,7 @@ func (n *Node) exposeMetrics() {
 		Now: n.env.Now, PartitionsMax: int(n.static.Ottla.MetricsPartitionsMax),
 		MemoryMax: n.static.Ottla.MemoryMax, SuppressedLines: n.logs.Suppressed, Transactions: n.transactions.Metrics,
 		Balance: n.balancing.balancer.Status, Delays: n.delays, Mirrors: n.mirrors, GroupFacts: n.groupFacts, Rebalances: n.groups.Rebalances(),
-		Repairs: n.repairs,
+		Repairs: n.repairs, Overdue: n.overdue.Late,
 	})
 }
 

@@ -143,6 +143,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	n.background.Go(func() { n.settleRetention(running) })
 	n.background.Go(func() { n.reportPauses(running) })
 	n.background.Go(func() { n.retryInternalTopics(running) })
+	n.background.Go(func() { n.watchUpkeep(running) })
 	return n, nil
 }
 

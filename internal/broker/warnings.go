@@ -57,6 +57,7 @@ func (n *Node) findings() []health.Finding {
 		n.clockWarnings(),
 		n.storage.Warnings(id, n.static.LogDirs),
 		n.repairs.Warnings(id),
+		n.overdue.Warnings(id),
 		n.replicas.Warnings(id),
 		n.server.Warnings(id),
 		n.security.Findings(),

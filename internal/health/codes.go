@@ -147,6 +147,9 @@ var (
 	CompactionFailed = Define(OfNode, "compaction_failed",
 		"Partitions cannot be compacted, so they grow and keep deleted values.",
 		"Stop the node, repair what `ottla storage verify` names, and start it again. If `log.cleaner.enable` is off, turn it on.")
+	WorkOverdue = Define(OfNode, "work_overdue",
+		"Retention, compaction, an upload, an eviction or a mirror's trim has been due for an hour, and is not done. The finding names partitions, and the reason if it is known.",
+		"Remove the reason. See [overdue work](retention.md#overdue-work).")
 	ClocksDisagree = Define(OfNode, "clocks_disagree",
 		"No majority of the nodes agrees on the time, so nothing expires.",
 		"Correct the wrong clocks.")

@@ -19,10 +19,13 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
+	"ottla/internal/overdue"
+	"ottla/internal/protocol"
 	"ottla/internal/recordschema"
 	"ottla/internal/replica"
 	"ottla/internal/service"
@@ -75,29 +78,76 @@ type seenStarts struct {
 }
 
 // followStarts is a step of each round.
-func (s *syncer) followStarts(ctx context.Context, v view, groups *sourceGroups, status *link.Status) {
-	if len(s.seen.requests) > 0 && !s.hasAll(status, s.seen.at.Add(startMargin)) {
-		return
+func (s *syncer) followStarts(ctx context.Context, v view, src *source, groups *sourceGroups, status *link.Status) {
+	var wait error
+	if len(s.seen.requests) > 0 {
+		wait = s.awaits(ctx, src, status, s.seen.at.Add(startMargin))
 	}
-	if err := s.raiseStarts(ctx, s.seen.requests); err != nil {
-		s.host.Log.Debug("a log start is followed later", "mirror", s.name, "error", err)
+	obstacle := wait
+	if wait == nil {
+		obstacle, s.seen = s.raiseStarts(ctx, s.seen.requests), seenStarts{at: s.host.Now()}
 	}
-	s.seen = seenStarts{at: s.host.Now()}
+	s.trims = nil
 	for _, name := range v.in(config.Mirroring) {
 		t := status.Topic(name)
 		for i := 0; t != nil && i < len(t.Partitions); i++ {
 			p := &t.Partitions[i]
-			if done := doneBefore(name, v.notes[name], p, groups); p.Matches && done > p.Start {
+			done := doneBefore(name, v.notes[name], p, groups)
+			if !p.Matches || done <= p.Start {
+				continue
+			}
+			s.trims = append(s.trims, trimTask(name, p, done, obstacle))
+			if wait == nil {
 				s.seen.requests = append(s.seen.requests, startRequest{Topic: name, TopicID: v.topic(name).ID, Partition: p.Partition, Start: done})
 			}
 		}
 	}
 }
 
-// hasAll tells whether the topics and the groups have what the source had at a time.
-func (s *syncer) hasAll(status *link.Status, at time.Time) bool {
-	behind := func(t link.Topic) bool { return t.State != link.Promoted && currentMs(&t) < at.UnixMilli() }
-	return s.GroupsAt != nil && s.GroupsAt.After(at) && len(status.Topics) > 0 && !slices.ContainsFunc(status.Topics, behind)
+// behind returns the topics that lack what the source had at a time. groups is true if the groups do.
+func (s *syncer) behind(status *link.Status, at time.Time) (topics []string, groups bool) {
+	for _, t := range status.Topics {
+		if t.State != link.Promoted && currentMs(&t) < at.UnixMilli() {
+			topics = append(topics, t.Name)
+		}
+	}
+	return topics, s.GroupsAt == nil || !s.GroupsAt.After(at) || len(status.Topics) == 0
+}
+
+// awaits returns nil if nothing is behind, except topics that the source has deleted. Those never catch up.
+func (s *syncer) awaits(ctx context.Context, src *source, status *link.Status, at time.Time) error {
+	behind, groups := s.behind(status, at)
+	if groups {
+		return errors.New("the offsets of the groups are behind the source (see 'ottla mirror status')")
+	}
+	if len(behind) == 0 {
+		return nil
+	}
+	_, there, err := src.metadata(ctx, behind) // by name, because a list of all topics hides those without rights
+	for _, name := range behind {
+		if t := there[name]; err == nil && (t == nil || t.ErrorCode != kerr.UnknownTopicOrPartition.Code) {
+			return fmt.Errorf("the topic %s is behind the source (see 'ottla mirror status')", name)
+		}
+	}
+	return err
+}
+
+func trimTask(topic string, p *link.Partition, done int64, obstacle error) overdue.Task {
+	t := overdue.Task{Key: overdue.Key{Work: overdue.Trim, Topic: topic, Partition: p.Partition}, At: p.Start, Goal: done}
+	if obstacle != nil {
+		t.Reason = protocol.Cut(obstacle.Error(), maxProblem)
+	}
+	return t
+}
+
+// Due returns the log starts that should follow the source, for the mirrors that this broker coordinates.
+func (s *Service) Due() (tasks []overdue.Task) {
+	for _, m := range s.all() {
+		m.mu.Lock()
+		tasks = append(tasks, m.synced.trims...)
+		m.mu.Unlock()
+	}
+	return tasks
 }
 
 // doneBefore returns the offset before which the source is done with a partition, or 0. A name alone deletes
@@ -144,11 +194,11 @@ func (m *mirror) takeDelayStarts(ctx context.Context, v view, src *source, topic
 	return m.raiseStarts(ctx, requests)
 }
 
-// raiseStarts ends at the first error.
+// raiseStarts sends all requests, and returns the first error.
 func (m *mirror) raiseStarts(ctx context.Context, requests []startRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return xsync.Each(ctx, startsAtOnce, requests, func(ctx context.Context, r startRequest) error {
+	return xsync.All(ctx, startsAtOnce, requests, func(ctx context.Context, r startRequest) error {
 		call := service.Call{Topic: r.Topic, Partition: r.Partition, Kind: kindStart, Request: &service.JSON[startRequest]{Value: r}, Response: new(service.JSON[startRequest])}
 		if err := m.host.Call(ctx, call); err != nil {
 			return fmt.Errorf("topic %s: partition %d does not begin at the source's offset %d yet: %w", r.Topic, r.Partition, r.Start, err)

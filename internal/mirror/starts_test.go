@@ -59,7 +59,8 @@ func TestTrimmingWaitsForAllTopicsAndGroups(t *testing.T) {
 	} {
 		status := statusWith(link.Partition{CurrentMs: c.topicMs})
 		status.Topics[0].State = c.state
-		if s := (&syncer{Sync: link.Sync{GroupsAt: c.groupsAt}}); s.hasAll(status, time.UnixMilli(100)) != c.want {
+		topics, groups := (&syncer{Sync: link.Sync{GroupsAt: c.groupsAt}}).behind(status, time.UnixMilli(100))
+		if (len(topics) == 0 && !groups) != c.want {
 			t.Errorf("%s: want %v", name, c.want)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/mirror/link"
+	"ottla/internal/overdue"
 	"ottla/internal/protocol"
 	"ottla/internal/xsync"
 )
@@ -31,6 +32,8 @@ type synced struct {
 	failingSince time.Duration
 	// undone is why the last promotion went back to mirroring.
 	undone string
+	// trims are the log starts that should follow the source.
+	trims []overdue.Task
 }
 
 // syncer has what lasts from one round to the next.
@@ -47,6 +50,7 @@ type syncer struct {
 
 	snapshots snapshots
 	seen      seenStarts
+	trims     []overdue.Task
 	forwarded forwarded
 	unchanged unchanged
 	// These watch the groups of the topics that are mirrored, and of those that are promoted.
@@ -65,7 +69,7 @@ func (m *mirror) runSync(ctx context.Context) {
 			s.Problems = append(s.Problems, protocol.Cut(err.Error(), maxProblem))
 		}
 		m.mu.Lock()
-		if m.synced.Sync = s.Sync; len(s.Problems) == 0 {
+		if m.synced.Sync, m.synced.trims = s.Sync, s.trims; len(s.Problems) == 0 {
 			m.synced.failingSince = m.host.Elapsed()
 		}
 		m.mu.Unlock()
@@ -75,6 +79,9 @@ func (m *mirror) runSync(ctx context.Context) {
 func (s *syncer) round(ctx context.Context, v view) error {
 	s.Problems, s.Notices, s.Committing = nil, link.Lines("topic", keptConfigs(v, v.in(readOnly...))), nil
 	defer func() { s.Problems = append(s.Problems, otherReleases(v)...) }()
+	if v.Paused || v.Promoted {
+		s.trims = nil
+	}
 	if v.Paused {
 		return nil
 	}
@@ -181,7 +188,7 @@ func (s *syncer) followGroups(ctx context.Context, v view, src *source) {
 	s.Problems, s.Notices = append(s.Problems, problems...), append(s.Notices, notices...)
 	waiting := unused(groups.offsets, s.snapshots.groups())
 	s.GroupsWaiting, s.LastSeen = len(waiting), slices.Concat(problems, notices, link.Lines("group", waiting))
-	s.followStarts(ctx, v, groups, status)
+	s.followStarts(ctx, v, src, groups, status)
 }
 
 // noteUsable follows the commit of the usable positions.

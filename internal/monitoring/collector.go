@@ -17,6 +17,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
 	"ottla/internal/mirror"
+	"ottla/internal/overdue"
 	"ottla/internal/quota"
 	"ottla/internal/raft"
 	"ottla/internal/repairs"
@@ -70,6 +71,8 @@ type Node struct {
 	Findings func() []health.Finding
 	// Repairs may be nil.
 	Repairs *repairs.Log
+	// Overdue is overdue.Monitor.Late. It may be nil.
+	Overdue func() []overdue.Late
 	// Budgets is budgets.Monitor.Read. It may be nil.
 	Budgets func() []budgets.Status
 	// Balance is controller.Balancer.Status. It may be nil.
@@ -226,6 +229,9 @@ func (c *Collector) collect(out output) {
 	}
 	if n.Rebalances != nil {
 		s.rebalances()
+	}
+	if n.Overdue != nil {
+		s.overdue()
 	}
 	if n.Quotas != nil {
 		s.quotas()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"ottla/internal/config"
 	"ottla/internal/storage/logfile"
 )
 
@@ -56,27 +57,38 @@ func (c *cleanable) due(minRatio float64) bool {
 // compacted like the rest.
 func (l *Log) cleanable(nowMs int64) (cleanable, bool, error) {
 	l.mu.Lock()
-	c := l.config.Load()
-	t := cleanable{log: l, generation: l.generation, dirty: l.cleaned}
-	segments, limit := l.segments, l.hw
-	ready := l.awaitsPass()
-	start := max(l.dir.startOnDisk(l), segments[0].base)
-	limit = min(limit, max(min(l.producers.FirstUnstable(), l.Floor()), start), l.reach.limit(l.active().base))
-	if t.dirty < start || t.dirty > l.end {
-		t.dirty = start
-	}
+	c, segments, t, ready := l.config.Load(), l.segments, l.beginPlan(), l.awaitsPass()
+	limit := min(l.hw, l.producers.FirstUnstable(), l.Floor(), l.reach.limit(l.active().base))
 	l.mu.Unlock()
-	if !ready || limit <= t.dirty {
+	if !ready {
 		return t, false, nil
 	}
-	from := floor(segments, t.dirty)
-	limit, err := l.oldEnough(segments[from:len(segments)-1], limit, nowMs-c.MinCompactionLagMs, c.MinCompactionLagMs > 0)
-	if err != nil {
-		return t, false, err
+	due, err := t.plan(c, segments, limit, nowMs)
+	return t, due, err
+}
+
+// beginPlan returns a pass that has only its beginning. The caller holds mu.
+func (l *Log) beginPlan() cleanable {
+	t := cleanable{log: l, generation: l.generation, dirty: l.cleaned}
+	if start := max(l.dir.startOnDisk(l), l.segments[0].base); t.dirty < start || t.dirty > l.end {
+		t.dirty = start
 	}
-	t.stopAt(segments, limit)
-	t.overdue = l.overdue(segments[from:len(segments)-1], c.MaxCompactionLagMs)
-	return t, t.due(c.MinCleanableRatio), nil
+	return t
+}
+
+// plan lets the pass end at limit or before, and tells whether it is due. The last of the segments is active.
+func (c *cleanable) plan(topic *config.Topic, segments []*segment, limit, nowMs int64) (due bool, _ error) {
+	if limit <= c.dirty {
+		return false, nil
+	}
+	dirty := segments[floor(segments, c.dirty) : len(segments)-1]
+	limit, err := c.log.oldEnough(dirty, limit, nowMs-topic.MinCompactionLagMs, topic.MinCompactionLagMs > 0)
+	if err != nil {
+		return false, err
+	}
+	c.stopAt(segments, limit)
+	c.overdue = c.log.overdue(dirty, topic.MaxCompactionLagMs)
+	return c.due(topic.MinCleanableRatio), nil
 }
 
 // awaitsPass tells whether a pass may begin. The caller holds mu.

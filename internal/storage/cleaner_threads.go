@@ -73,6 +73,12 @@ func (c *Cleaner) currentSettings() (cleanerSettings, <-chan struct{}) {
 	return c.settings, c.changed
 }
 
+func (c *Cleaner) threadCount() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.threads)
+}
+
 // resize sets the number of threads. Surplus threads end after their current pass.
 func (c *Cleaner) resize(threads int) {
 	c.mu.Lock()

@@ -233,5 +233,5 @@ func (l *Log) retireFolder(suffix string) (trashItem, error) {
 	if suffix == logfile.StrayDirSuffix {
 		d.noteStray(path)
 	}
-	return trashItem{path, d.env.now().Add(l.deleteDelay())}, nil
+	return trashItem{path: path, due: d.env.now().Add(l.deleteDelay())}, nil
 }

@@ -507,19 +507,6 @@ func (d *dir) retiredPath(tp TopicPartition, suffix string) string {
 // farFuture is a time at which every item is due.
 var farFuture = time.Unix(1<<40, 0)
 
-// emptyTrash removes the items that are due, and all items if space is short. If a removal
-// fails, it is retried after the next start.
-func (d *dir) emptyTrash(now time.Time) {
-	if d.reserve.gone.Load() || d.scarce.Load() {
-		now = farFuture
-	}
-	for _, item := range d.trash.take(now) {
-		if err := d.disk.Do(iosched.Request{Kind: iosched.Deletion}, func() error { return d.env.fs.RemoveAll(item.path) }); err != nil {
-			d.env.log.Warn("cannot remove the files of a deleted partition or segment", "path", item.path, "err", err)
-		}
-	}
-}
-
 // close flushes and closes the logs of the dir and marks it as cleanly
 // stopped.
 func (d *dir) close(brokerEpoch int64) error {

@@ -34,18 +34,22 @@ func (l *Log) pastDamagedSegment(base int64) int64 {
 // DiskNearlyFull tells whether a tiered log should give up its closed segments soon.
 func (l *Log) DiskNearlyFull() bool { return l.config.Load().Remote.Enable && l.dir.nearlyFull() }
 
-// pastLocalRetention returns the base of the first segment that local retention keeps, or math.MaxInt64
-// if it does not even keep the active one.
 func (l *Log) pastLocalRetention(c *config.Topic) int64 {
-	now, excess := l.env.nowMs(), l.Size()-c.Remote.LocalRetentionBytes
+	return l.pastRetention(c.Remote.LocalRetentionMs, c.Remote.LocalRetentionBytes, l.env.nowMs())
+}
+
+// pastRetention returns the base of the first segment that a retention keeps, or math.MaxInt64 if it
+// does not even keep the active one.
+func (l *Log) pastRetention(ms, bytes, now int64) int64 {
+	excess := l.Size() - bytes
 	l.mu.Lock()
 	segments, first := l.segments, floor(l.segments, l.localStart())
 	l.mu.Unlock()
 	for i, s := range segments {
-		if excess -= l.sizeOf(s); i < first || c.Remote.LocalRetentionBytes >= 0 && excess >= 0 {
+		if excess -= l.sizeOf(s); i < first || bytes >= 0 && excess >= 0 {
 			continue
 		}
-		if old, _ := l.tooOld(s, c.Remote.LocalRetentionMs, now); !old { // readers report the error
+		if old, _ := l.tooOld(s, ms, now); !old { // readers report the error
 			return s.base
 		}
 	}

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sync"
-	"time"
 
 	"ottla/internal/config"
 	"ottla/internal/facts"
@@ -302,7 +300,7 @@ func (l *Log) discard(gone []*segment) error {
 			if err := f.RetireTo(path); err != nil {
 				return l.dir.fail(err)
 			}
-			l.dir.trash.add(trashItem{path, due})
+			l.dir.trash.add(trashItem{path: path, due: due})
 		}
 	}
 	return nil
@@ -341,37 +339,4 @@ func (l *Log) removeSegments(gone []*segment) error {
 	}
 	l.mu.Unlock()
 	return l.removeNow(gone)
-}
-
-// trash is the list of files to remove later.
-type trash struct {
-	mu    sync.Mutex
-	items []trashItem
-}
-
-// trashItem is a file of a segment, or the folder of a partition.
-type trashItem struct {
-	path string
-	due  time.Time
-}
-
-func (t *trash) add(items ...trashItem) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.items = append(t.items, items...)
-}
-
-// take returns the items that are due at now.
-func (t *trash) take(now time.Time) []trashItem {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	var due []trashItem
-	t.items = slices.DeleteFunc(t.items, func(item trashItem) bool {
-		ready := !item.due.After(now)
-		if ready {
-			due = append(due, item)
-		}
-		return ready
-	})
-	return due
 }

@@ -127,10 +127,7 @@ const repairRemedy = "stop the node, repair what 'ottla storage verify' and the 
 
 // noCleanerWarnings names the topics whose max.compaction.lag.ms no thread will keep.
 func (m *Manager) noCleanerWarnings(node int32) []health.Finding {
-	m.cleaner.mu.Lock()
-	threads := len(m.cleaner.threads)
-	m.cleaner.mu.Unlock()
-	if threads > 0 || m.options.manual {
+	if m.cleaner.threadCount() > 0 || m.options.manual {
 		return nil
 	}
 	w := health.Finding{

@@ -65,10 +65,8 @@ func (l *leader) compactionEnd(c *config.Topic) (upTo int64, err error) {
 	if !configsKnown || c.CompactionPaused {
 		return 0, nil
 	}
-	h, overdue := l.claimed, l.options.Now().UnixMilli()-c.MaxCompactionLagMs // also by a clock in doubt
-	due := func(dirty, oldest int64) bool {
-		return float64(dirty) > c.MinCleanableRatio*float64(dirty+h.CleanBytes) || oldest < overdue
-	}
+	h := l.claimed
+	due := func(dirty, oldest int64) bool { return l.needsPass(c, h, dirty, oldest) }
 	first := extent.Search(h.Refs, h.Cleaned)
 	if first == len(h.Refs) {
 		return 0, nil
@@ -93,6 +91,34 @@ func (l *leader) compactionEnd(c *config.Topic) (upTo int64, err error) {
 		return 0, nil
 	}
 	return upTo, nil
+}
+
+// needsPass takes the bytes and the oldest time of the extents that a pass could compact.
+func (l *leader) needsPass(c *config.Topic, h *extent.Head, dirty, oldest int64) bool {
+	overdue := l.options.Now().UnixMilli() - c.MaxCompactionLagMs // also by a clock in doubt
+	return float64(dirty) > c.MinCleanableRatio*float64(dirty+h.CleanBytes) || oldest < overdue
+}
+
+// compactionGoal is at most compactionEnd. It reads no page, so it counts only whole Refs.
+func (l *leader) compactionGoal(h *extent.Head) (upTo int64) {
+	c := l.log().Config()
+	now, configsKnown := l.options.Expiry()
+	if !configsKnown || !c.Compact || c.CompactionPaused || !h.Tiered {
+		return 0
+	}
+	dirty, oldest := int64(0), int64(math.MaxInt64)
+	for _, ref := range h.Refs {
+		if c.MinCompactionLagMs > 0 && ref.Time > now-c.MinCompactionLagMs {
+			break
+		}
+		if ref.Base >= h.Cleaned {
+			upTo, dirty, oldest = ref.End, dirty+ref.Bytes, min(oldest, ref.Time)
+		}
+	}
+	if !l.needsPass(&c, h, dirty, oldest) {
+		return 0
+	}
+	return upTo
 }
 
 // each visits the extents from one offset up to another. Uploads go on between them.

@@ -19,7 +19,7 @@ func (l *leader) expire() error {
 		first := h.Refs[0]
 		if r.expires(&first) {
 			newest = first.Time
-			r.start, r.excess = max(r.start, first.End), r.excess-first.Bytes
+			r.drop(&first)
 			h.Refs, h.Dropped, h.CleanBytes = h.Refs[1:], h.Dropped+first.Extents, max(0, h.CleanBytes-first.Bytes)
 			continue
 		}
@@ -77,6 +77,18 @@ func (l *leader) retention(h *extent.Head) retention {
 		r.excess = remote + local - c.RetentionBytes
 	}
 	return r
+}
+
+// wholeRefsEnd returns the start that the head has without its expired Refs. It reads no page.
+func (r *retention) wholeRefsEnd(h *extent.Head) int64 {
+	for i := 0; i < len(h.Refs) && r.expires(&h.Refs[i]); i++ {
+		r.drop(&h.Refs[i])
+	}
+	return r.start
+}
+
+func (r *retention) drop(ref *extent.Ref) {
+	r.start, r.excess = max(r.start, ref.End), r.excess-ref.Bytes
 }
 
 func (r *retention) expires(ref *extent.Ref) bool {
