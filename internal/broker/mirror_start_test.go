@@ -11,6 +11,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/delay/header"
 	mirrors "ottla/internal/mirror/link"
+	"ottla/internal/overdue"
 	"ottla/internal/protocol"
 )
 
@@ -62,6 +63,30 @@ func TestMirroredDelayTopicFollowsTheStartOnceItsTargetIsCopied(t *testing.T) {
 		mirror.set("later", config.DelayPaused, "")
 		elapse(time.Minute)
 		mirror.awaitValues("t", "first", "second")
+	})
+}
+
+func TestTrimmingOutlastsADeletedTopicAndNamesAPausedOne(t *testing.T) {
+	withSites(t, 1, func(t *testing.T, source, mirror *site) {
+		source.at("").mustCreate("later", 1, config.DelayTarget, "t")
+		source.at("").mustCreate("scratch", 1)
+		source.settle()
+		source.delay("first", 5000)
+		mirror.follow(source.addrs()...)
+		mirror.awaitValues("later", "first")
+		if _, err := kadm.NewClient(source.admin).DeleteTopic(t.Context(), "scratch"); err != nil {
+			t.Fatal(err)
+		}
+		elapse(30 * time.Second)
+		mirror.await("the trim", func() bool { return mirror.startOf("later") > 1 })
+
+		mirror.command(mirrors.Command{Action: mirrors.Pause, Topics: []string{"t"}})
+		source.delay("second", 1000)
+		elapse(30 * time.Second)
+		due := mirror.nodes[mirror.ids[0]].mirrors.Due()
+		if len(due) != 1 || due[0].Work != overdue.Trim || due[0].Topic != "later" || due[0].Reason == "" {
+			t.Errorf("due is %+v", due)
+		}
 	})
 }
 
