@@ -230,9 +230,7 @@ func (c *Collector) collect(out output) {
 	if n.Rebalances != nil {
 		s.rebalances()
 	}
-	if n.Overdue != nil {
-		s.overdue()
-	}
+	s.overdue()
 	if n.Quotas != nil {
 		s.quotas()
 	}

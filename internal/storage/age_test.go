@@ -75,7 +75,8 @@ func TestSearchForAbortsSkipsSegmentsWithoutAny(t *testing.T) {
 	c := newCleanTest(t, nil)
 	c.put(txn(1, 0), kv("k", "aborted"))
 	for i := range 20 {
-		if c.put(record.BuilderOptions{}, kv("k", "v")); i == 10 {
+		c.put(record.BuilderOptions{}, kv("k", "v"))
+		if i == 10 {
 			c.end(1, 0, false)
 		}
 		c.roll()

@@ -13,7 +13,8 @@ func TestProducersGiveUpTheMemoryOfTheirPeak(t *testing.T) {
 	if len(s.ByID) != 10 || s.peak != 10 || s.ByID[95] == nil {
 		t.Errorf("%d producers in a map for %d", len(s.ByID), s.peak)
 	}
-	if s.Expire(1000, 100); s.ByID != nil {
+	s.Expire(1000, 100)
+	if s.ByID != nil {
 		t.Error("a log without producers keeps a map")
 	}
 }
