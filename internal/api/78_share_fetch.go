@@ -95,9 +95,10 @@ func (h *Handler) fetchShares(ctx context.Context, r *Request, req *kmsg.ShareFe
 	if withheld {
 		req.MaxRecords, req.MaxWaitMillis = 0, 0
 	}
+	exact := req.ShareAcquireMode == recordLimitMode
 	return h.Shares.Fetch(ctx, call, forget, share.Limits{
 		MaxWait: time.Duration(req.MaxWaitMillis) * time.Millisecond, MinBytes: min(int(req.MinBytes), maxBytes), MaxBytes: maxBytes,
-		MaxRecords: int64(req.MaxRecords), BatchSize: int64(req.BatchSize), Exact: req.ShareAcquireMode == recordLimitMode,
+		MaxRecords: int64(req.MaxRecords), BatchSize: int64(req.BatchSize), Exact: exact, Asking: share.AskingOf(r.Session.ClientSoftwareName, exact),
 		Park: func(bytes int) bool { return r.park(waitingRequest + bytes) },
 	})
 }

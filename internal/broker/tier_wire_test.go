@@ -167,6 +167,7 @@ func TestKeysInOrderFromTheBucket(t *testing.T) {
 			}
 		}
 		next(0) // the member keeps it, so only the other keys go on
+		wantCode(t, "renew", int16(m.acknowledge("0-0:renew")), protocol.None)
 		for offset := range records {
 			if offset%keys != 0 {
 				next(offset)

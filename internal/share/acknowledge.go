@@ -94,6 +94,7 @@ func (s *session) acknowledge(r *Request) {
 			result.acks = nil
 		}
 	}
+	s.noteFinished(r.Config.LockDuration)
 	if r.Epoch == CloseEpoch {
 		s.close()
 	}

@@ -21,6 +21,8 @@ type Limits struct {
 	// See inflight.Acquisition. Nothing is fetched unless MaxRecords is positive.
 	MaxRecords, BatchSize int64
 	Exact                 bool
+	// Asking matters only if the group keeps keys in order.
+	Asking Asking
 	// Park is called before the fetch waits, with the memory that it holds. If it
 	// returns false the fetch does not wait.
 	Park func(bytes int) bool
@@ -47,7 +49,8 @@ type Fetch struct {
 	bytes   int
 	failed  bool
 	parked  bool
-	ahead   bool             // see fetch_ahead.go
+	ahead   bool             // see polls.go
+	work    int64            // see survey
 	portion inflight.Portion // of the source that is being read, if that keeps keys in order
 	slices  []*storage.Slice
 	// unfinished is a source that had records at the last try, but gave none.
@@ -89,13 +92,14 @@ func (m *Manager) Fetch(ctx context.Context, r *Request, forget []state.TopicPar
 		defer f.session.endDetached()
 		f.awaitReads(ctx)
 	}
+	acquires := true
 	if r.Config.OrderByKey {
+		arrived := m.options.Now()
 		r.awaitWrites(ctx)
-		f.noteFetchAhead()
-		f.limitFirstPolls()
+		acquires = f.fitMember(ctx, arrived)
 	}
 	if len(f.sources) > 0 {
-		if !f.try(limits.MinBytes) {
+		if acquires && !f.try(limits.MinBytes) {
 			f.wait(ctx)
 		}
 		if detached {
@@ -187,7 +191,9 @@ func (f *Fetch) try(minBytes int) bool {
 	if minBytes > 1 && !f.failed && !f.has(minBytes) {
 		return false
 	}
-	for _, from := range f.sources {
+	urgent := f.survey()
+	for i := range f.sources {
+		from := f.sources[(max(0, urgent)+i)%len(f.sources)]
 		if f.records >= f.limits.MaxRecords || f.bytes >= f.limits.MaxBytes || len(f.slices) >= maxSlices {
 			break
 		}
@@ -195,9 +201,12 @@ func (f *Fetch) try(minBytes int) bool {
 		if err := from.acquire(f); err != nil {
 			f.fail(from.key.TopicPartition, err)
 		}
-		if f.records > before {
+		if f.records > before && urgent < 0 {
 			s.turn = from.index + 1
 		}
+	}
+	if f.records > 0 && f.request.Config.OrderByKey {
+		s.notePoll(f.records)
 	}
 	return f.records > 0 || f.failed
 }

@@ -99,16 +99,26 @@ func (p *partition) members() int64 {
 	return int64(max(1, p.sessions)) // another request of the session may have dropped the partition
 }
 
-// limitFirstPolls lets the polls of a new session double in size. When a group starts on a backlog, the
-// first member would otherwise take the work of those that come a moment later.
-func (f *Fetch) limitFirstPolls() {
-	const first = 16
-	s := f.session
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.detached {
-		f.limits.MaxRecords = min(f.limits.MaxRecords, first+s.polls.records)
+// survey adds up the free work of a fetch's sources, because the members divide all of it. It returns
+// the first source whose oldest record must travel alone, or -1. The fetch begins there, or that key
+// would wait for the polls of all other partitions. One poll in inflight.PollsPerTurn does not, so that they get on too.
+// The caller holds session.mu, and no partition.mu.
+func (f *Fetch) survey() (urgent int) {
+	if f.work = 0; !f.request.Config.OrderByKey || len(f.sources) == 1 {
+		return -1
 	}
+	needs := make([]int64, len(f.sources)) // the work from which the record may have company
+	for i, from := range f.sources {
+		from.mu.Lock()
+		if from.window != nil {
+			f.work, needs[i] = f.work+from.window.FreeWork(), from.members()*from.window.OldestQueue()
+		}
+		from.mu.Unlock()
+	}
+	if f.session.polls.count%inflight.PollsPerTurn == inflight.PollsPerTurn-1 {
+		return -1
+	}
+	return slices.IndexFunc(needs, func(need int64) bool { return need > 0 && need >= f.work })
 }
 
 // readFrom returns the offset from which a fetch reads, if it has something to acquire.
@@ -117,7 +127,7 @@ func (s source) readFrom(f *Fetch) (int64, bool) {
 		f.portion = inflight.Portion{} // timeLimit reads the configs again, and may find the order switched on
 		return s.window.Next()
 	}
-	if f.portion = f.choose(s.window, s.members(), s.m.options.Elapsed()); len(f.portion.Offsets) > 0 {
+	if f.portion = f.choose(s.window, s.members()); len(f.portion.Offsets) > 0 {
 		return f.portion.Offsets[0], true
 	}
 	if f.records > 0 {
@@ -147,8 +157,7 @@ func (s source) scanByKey(f *Fetch, a *inflight.Acquisition, from int64, read *r
 		f.slices = append(f.slices, copies.slice)
 	}
 	if a.Records > 0 {
-		polls := &f.session.polls
-		polls.records, polls.at, polls.alone = polls.records+a.Records, s.m.options.Elapsed(), f.portion.Most == 1
+		f.session.polls.alone = f.portion.Most == 1
 		f.limits.MaxRecords = min(f.limits.MaxRecords, f.portion.Most)
 	}
 	return regions, cmp.Or(err, failure)

@@ -322,10 +322,14 @@ func (p *partition) detach(s *session) {
 	})
 }
 
-func (p *partition) heldBy(member string) bool {
+// heldBy returns the number of records that are locked for a member.
+func (p *partition) heldBy(member string) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.window != nil && p.window.Holds(member)
+	if p.window == nil {
+		return 0
+	}
+	return p.window.Held(member)
 }
 
 // acknowledge applies acks. It returns the write that stores them, nil if

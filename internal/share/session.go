@@ -179,7 +179,7 @@ func (s *session) update(named []Result, forget []state.TopicPartition) error {
 // sweep drops the forgotten entries in which the member holds no record.
 func (s *session) sweep() {
 	s.entries = slices.DeleteFunc(s.entries, func(e *entry) bool {
-		if !e.forgotten || e.partition != nil && e.partition.heldBy(s.member.ID) {
+		if !e.forgotten || e.partition != nil && e.partition.heldBy(s.member.ID) > 0 {
 			return false
 		}
 		s.drop(e)

@@ -27,9 +27,8 @@ type order struct {
 	records int64 // in all queues
 	// unread is the first unfinished offset whose key is not known. It is -1 before the first call of Stored.
 	unread int64
-	// acquired counts the deliveries. nextTurn is when a poll goes to the key that has waited longest.
-	acquired uint64
-	nextTurn time.Duration
+	// acquired counts the deliveries, and polls the fetches that got some.
+	acquired, polls uint64
 
 	// start and stored are the state at the share coordinator, or a part of it.
 	start  int64

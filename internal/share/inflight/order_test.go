@@ -30,9 +30,6 @@ type orderModel struct {
 	writing *update
 }
 
-// turnScale makes the model's few nanoseconds long enough for a turnInterval.
-const turnScale = 50_000_000
-
 type update struct {
 	start   int64
 	batches []Batch
@@ -117,7 +114,7 @@ func (m *orderModel) read() {
 
 func (m *orderModel) acquire() {
 	a := Acquisition{Member: string(rune('a' + m.rng.IntN(3))), Deadline: m.now + 10}
-	offsets := m.w.Portion(1+m.rng.Int64N(3), 0, m.now*turnScale).Offsets
+	offsets := m.w.Portion(1+m.rng.Int64N(3), 0, 0).Offsets
 	if next, ok := m.w.Next(); ok != (len(offsets) > 0) || ok && next > offsets[0] {
 		m.fail("the portion is %v, and Next returns %d, %t", offsets, next, ok)
 	}
@@ -125,7 +122,7 @@ func (m *orderModel) acquire() {
 		if earlier := m.waitsFor(o); earlier >= 0 || m.held[o] != "" || m.storedDone(o) {
 			m.fail("offset %d is delivered: it waits for %d, and %q holds it", o, earlier, m.held[o])
 		}
-		if m.w.AcquireRecord(&a, o, m.now*turnScale) {
+		if m.w.AcquireRecord(&a, o, m.now) {
 			m.held[o] = a.Member
 		}
 	}
@@ -215,8 +212,8 @@ func (m *orderModel) compare() {
 	for q := range m.w.free(m.w.start) {
 		got, work = append(got, q.offsets[0]), work+int64(len(q.offsets))
 	}
-	if m.w.freeWork() != work {
-		m.fail("the free queues have %d records, not %d", work, m.w.freeWork())
+	if m.w.FreeWork() != work {
+		m.fail("the free queues have %d records, not %d", work, m.w.FreeWork())
 	}
 	for o := m.w.start; o < m.w.order.unread; o++ {
 		if !m.gone[o] && m.waitsFor(o) < 0 && (o >= m.w.end || m.w.runs[m.w.find(o)].acquirable()) {
@@ -266,24 +263,50 @@ func TestPortion(t *testing.T) {
 	}
 }
 
-// Two members could spend a long time on two keys.
-func TestLongQueuesDoNotStarveOtherKeys(t *testing.T) {
-	w := orderedWindow(100, strings.Repeat("ab", 200)+"c.")
-	var served []int64
-	for now := time.Duration(1); now < 3*turnInterval; now += turnInterval / 10 {
-		a := Acquisition{Member: "m", Deadline: time.Hour}
-		for _, o := range w.Portion(2, 0, now).Offsets {
+// The work of other partitions counts too, or many partitions with few keys each would give polls of one record.
+func TestPortionCountsTheWorkOfAllPartitions(t *testing.T) {
+	w := orderedWindow(100, "abcdabcd")
+	if alone, among := w.Portion(4, 0, 0).Offsets, w.Portion(4, 0, 80).Offsets; len(alone) != 1 || len(among) != 4 {
+		t.Errorf("the portion is %v alone, and %v among other partitions", alone, among)
+	}
+}
+
+// finishPolls lets one of two members finish polls of at most ten records, each in a given time.
+func finishPolls(t *testing.T, w *Window, count int, each time.Duration) (polls [][]int64) {
+	for i := range count {
+		a, now := Acquisition{Member: "m", Deadline: time.Hour}, time.Duration(i+1)*each
+		offsets := w.Portion(2, 0, 0).Offsets
+		offsets = offsets[:min(10, len(offsets))]
+		for _, o := range offsets {
 			w.AcquireRecord(&a, o, now)
-			served = append(served, o)
 			if err := w.Acknowledge("m", []Ack{{o, o, []int8{Accept}}}, now, time.Hour); err != nil {
 				t.Fatal(err)
 			}
 		}
 		start, _, batches := w.Changes()
 		w.Stored(start, batches)
+		polls = append(polls, offsets)
 	}
-	if !slices.Contains(served, 400) || !slices.Contains(served, 401) || len(served) < 30 {
-		t.Errorf("the offsets %v were delivered", served)
+	return polls
+}
+
+// Two members could spend a long time on two keys.
+func TestLongQueuesDoNotStarveOtherKeys(t *testing.T) {
+	polls := finishPolls(t, orderedWindow(100, strings.Repeat("ab", 200)+"c."), 2*PollsPerTurn, time.Millisecond)
+	if served := slices.Concat(polls...); !slices.Contains(served, 400) || !slices.Contains(served, 401) {
+		t.Errorf("the polls are %v", polls)
+	}
+}
+
+// However long a poll takes, the oldest record waits for one poll at most, and that is as small as its own.
+func TestBusyKeyIsNotPassedOver(t *testing.T) {
+	for _, each := range []time.Duration{time.Millisecond, 2 * time.Second, 20 * time.Second} {
+		polls := finishPolls(t, orderedWindow(100, strings.Repeat("a", 300)+strings.Repeat(".", 100)), 5*PollsPerTurn, each)
+		for i, offsets := range polls {
+			if turn := i%PollsPerTurn == PollsPerTurn-1; len(offsets) != 1 || turn != (offsets[0] >= 300) {
+				t.Fatalf("with %v for each, the polls are %v", each, polls)
+			}
+		}
 	}
 }
 

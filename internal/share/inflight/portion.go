@@ -12,10 +12,11 @@ type Portion struct {
 	Most int64
 }
 
-// turnInterval is how often a poll goes to the key that has waited longest.
-const turnInterval = time.Second
+// PollsPerTurn says that one poll in so many goes to the keys that have waited longest.
+const PollsPerTurn = 8
 
-// Portion chooses the records for a fetch that has already taken some in other partitions.
+// Portion chooses the records for a fetch that has already taken some in other partitions. work is the
+// sum of FreeWork over all partitions of the fetch, or 0 if this is the only one.
 //
 // A member acknowledges when it has worked through its poll. So a key with q records that travels
 // in polls of n records needs the time of q×n records. All the work, divided among the members,
@@ -23,12 +24,21 @@ const turnInterval = time.Second
 // with a long queue travels alone, and keys with one record are divided evenly.
 //
 // The oldest records come first, so a long queue goes on without a pause once it is behind. A few such
-// queues could occupy all members. So once in a turnInterval, the poll begins at the key that has waited longest.
-func (w *Window) Portion(members, taken int64, now time.Duration) Portion {
-	work := w.freeWork()
+// queues could occupy all members. So one poll in PollsPerTurn begins at the key that has waited longest
+// instead. It is no larger than the poll that it replaces, so it takes the same share at any pace.
+func (w *Window) Portion(members, taken, work int64) Portion {
+	work = max(work, w.FreeWork())
+	p := w.portionFrom(w.start, members, taken, work, math.MaxInt64)
+	if w.order.polls%PollsPerTurn != PollsPerTurn-1 || len(p.Offsets) == 0 {
+		return p
+	}
+	return w.portionFrom(w.longestWaiting(), members, taken, work, p.Most)
+}
+
+func (w *Window) portionFrom(from, members, taken, work, most int64) Portion {
 	locks := min(w.room().locks, max(1, w.Rules.MaxLocks/(2*members))) // a member that fetches ahead holds two polls
-	p := Portion{Most: math.MaxInt64}
-	for q, deliveries := range w.free(w.pollStart(now)) {
+	p := Portion{Most: most}
+	for q, deliveries := range w.free(from) {
 		n, offset := int64(len(p.Offsets)), q.offsets[0]
 		if n >= locks || n > 0 && w.farApart(p.Offsets[n-1], offset) {
 			break
@@ -44,9 +54,22 @@ func (w *Window) Portion(members, taken int64, now time.Duration) Portion {
 	return p
 }
 
-// freeWork returns the number of records in the free queues. It visits only the queues
+// OldestQueue returns the number of records of the key that has the oldest free record, 0 if no key is free.
+func (w *Window) OldestQueue() int64 {
+	if w.order != nil {
+		for q := range w.free(w.start) {
+			return int64(len(q.offsets))
+		}
+	}
+	return 0
+}
+
+// FreeWork returns the number of records in the free queues. It visits only the queues
 // that begin inside the window, because all later ones are free.
-func (w *Window) freeWork() int64 {
+func (w *Window) FreeWork() int64 {
+	if w.order == nil {
+		return 0
+	}
 	work, runs := w.order.records, w.runs
 	w.order.firsts.Scan(func(offset int64, q *queue) bool {
 		for len(runs) > 0 && runs[0].Last < offset {
@@ -60,11 +83,8 @@ func (w *Window) freeWork() int64 {
 	return work
 }
 
-// pollStart returns the offset at which the next poll begins.
-func (w *Window) pollStart(now time.Duration) int64 {
-	if w.order.nextTurn == 0 || now < w.order.nextTurn {
-		return w.start
-	}
+// longestWaiting returns the first offset of the free key whose last delivery is longest ago.
+func (w *Window) longestWaiting() int64 {
 	from, served := w.start, uint64(math.MaxUint64)
 	for q := range w.free(w.start) {
 		if q.served < served {
@@ -84,15 +104,15 @@ func (w *Window) AcquireRecord(a *Acquisition, offset int64, now time.Duration) 
 		w.settle(offset)
 		return false
 	}
-	a.lock(r)
 	o := w.order
+	if a.Records == 0 {
+		o.polls++
+	}
+	a.lock(r)
 	q, _ := o.firsts.Get(offset)
 	o.acquired++
 	if q.served = o.acquired; q.delivered == 0 {
 		q.delivered = now
-	}
-	if now >= o.nextTurn {
-		o.nextTurn = now + turnInterval
 	}
 	return true
 }

@@ -4,7 +4,8 @@
 //
 // Start reading at Window. acquire.go gives records out, acknowledge.go takes
 // them back, backoff.go lets them wait, order.go and portion.go keep each key in
-// order, and batch.go has the form in which they are stored.
+// order, pace.go sizes the polls for that, and batch.go has the form in which
+// records are stored.
 package inflight
 
 import (
@@ -132,9 +133,14 @@ func (w *Window) InFlight() (list []protocol.InFlight) {
 	return list
 }
 
-// Holds reports whether a member has a lock.
-func (w *Window) Holds(member string) bool {
-	return slices.ContainsFunc(w.runs, func(r run) bool { return r.heldBy(member) })
+// Held returns the number of records that are locked for a member.
+func (w *Window) Held(member string) (n int64) {
+	for i := range w.runs {
+		if r := &w.runs[i]; r.heldBy(member) {
+			n += r.Len()
+		}
+	}
+	return n
 }
 
 func (r *run) heldBy(member string) bool { return r.State == Acquired && r.member == member }
