@@ -23,7 +23,7 @@ const Share Kind = "share"
 //  1. Find the group and the member, or make them when the epoch is 0.
 //  2. If a subscribed partition has no state in the share coordinator, a
 //     stateJob creates it first. Then the heartbeat begins again.
-//  3. The group epoch grows when a subscription or a subscribed topic changed.
+//  3. The group epoch grows when a subscription, a subscribed topic or ottla.share.order changed.
 //  4. When the group epoch is ahead of the assignment epoch, and the last
 //     assignment is share.assignment.interval.ms old, a new one is computed.
 //  5. The member takes its target.
@@ -149,6 +149,15 @@ func (g *shareGroup) epochRecord(epoch int32, hash int64) coordinator.Record {
 	return newRecord(&ShareGroupMetadataKey{g.groupID}, &ShareGroupMetadataValue{Epoch: epoch, MetadataHash: hash})
 }
 
+// metadataHash covers the order of keys too, because the assignment depends on it.
+func (g *shareGroup) metadataHash(at coordinator.Moment, names []string) int64 {
+	hash := g.m.hashes.of(at.Image, names)
+	if g.config(at).OrderByKey {
+		return ^hash
+	}
+	return hash
+}
+
 // namesWith returns the subscribed topics, ascending, if one member subscribes
 // to own instead of what it does now.
 func (g *shareGroup) namesWith(memberID string, own []string) []string {
@@ -171,7 +180,7 @@ func (g *shareGroup) remove(at coordinator.Moment, id string, why cause) []coord
 		newRecord(&ShareGroupCurrentMemberAssignmentKey{g.groupID, id}, nil),
 		newRecord(&ShareGroupTargetAssignmentMemberKey{g.groupID, id}, nil),
 		newRecord(&ShareGroupMemberMetadataKey{g.groupID, id}, nil),
-		g.epochRecord(g.meta.Epoch+1, g.m.hashes.of(at.Image, g.namesWith(id, nil))),
+		g.epochRecord(g.meta.Epoch+1, g.metadataHash(at, g.namesWith(id, nil))),
 	}
 }
 

@@ -145,7 +145,7 @@ func (h *shareHeartbeat) resubscribes() bool {
 }
 
 func (h *shareHeartbeat) bump(names []string) {
-	if hash := h.m.hashes.of(h.at.Image, names); h.resubscribes() || hash != h.meta.MetadataHash {
+	if hash := h.metadataHash(h.at, names); h.resubscribes() || hash != h.meta.MetadataHash {
 		h.epoch++
 		h.records = append(h.records, h.epochRecord(h.epoch, hash))
 	} else if !h.incomplete {
@@ -162,8 +162,11 @@ func (h *shareHeartbeat) assign() (int32, []TargetTopicPartitions) {
 	if h.epoch <= h.assignment.AssignmentEpoch || !assignmentDue(h.at, h.assignment.AssignmentTimestamp, h.own.AssignmentInterval) || initializing {
 		return h.assignment.AssignmentEpoch, own
 	}
-	input := h.assignorInput()
-	for i, assigned := range assignor.Simple(input) {
+	input, assign := h.assignorInput(), assignor.Simple
+	if h.own.OrderByKey {
+		assign = assignor.Wide
+	}
+	for i, assigned := range assign(input) {
 		id, target := input.Members[i].ID, h.topics.onlyInitialized(assigned)
 		if old, had := h.target[id]; !had || !sameShares(old, target) {
 			h.records = append(h.records, newRecord(&ShareGroupTargetAssignmentMemberKey{h.groupID, id}, &ShareGroupTargetAssignmentMemberValue{TopicPartitions: target}))

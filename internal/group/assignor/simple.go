@@ -21,14 +21,35 @@ const SimpleName = "simple"
 //
 // Rejected: all partitions for all members. Each member would keep a session on
 // every broker, and the assignment of a large group would not fit a record batch.
-func Simple(g *Group) [][]TopicPartitions {
+func Simple(g *Group) [][]TopicPartitions { return assignShared(g, 1) }
+
+// The bounds of Wide: the readers of one partition, and of all partitions together.
+const wideReaders, widePlaces = 16, 4096
+
+// Wide is Simple for a group that keeps keys in order. Its free keys can be in any partition, and
+// a member that dies must not leave a partition without readers. So a partition gets all members, as far as
+// the bounds allow. They limit the size of the assignment, and the partitions that the fetches visit.
+func Wide(g *Group) [][]TopicPartitions {
+	partitions := 0
+	for _, t := range g.Topics {
+		partitions += int(t.Partitions)
+	}
+	return assignShared(g, min(wideReaders, widePlaces/max(1, partitions)))
+}
+
+// assignShared gives each partition at least so many readers, if it has as many subscribers.
+func assignShared(g *Group, least int) [][]TopicPartitions {
 	readers := make(map[recordschema.UUID][][]int, len(g.Topics))
 	for _, p := range pools(g) {
+		p.sharing = max(min(least, len(p.members)), (len(p.members)+p.partitions-1)/p.partitions)
 		for _, t := range p.topics {
 			readers[t.ID] = p.readers[t.ID]
 		}
 		p.keep(g)
 		p.fill()
+		if least > 1 {
+			p.level()
+		}
 	}
 	out := make([][]TopicPartitions, len(g.Members))
 	for _, t := range g.Topics {
@@ -45,6 +66,7 @@ func Simple(g *Group) [][]TopicPartitions {
 type pool struct {
 	topics     []Topic
 	partitions int
+	sharing    int                           // the number of readers of each partition
 	members    []int                         // indexes of Group.Members
 	load       []int                         // partitions of each of members
 	readers    map[recordschema.UUID][][]int // of each partition: indexes of Group.Members
@@ -68,18 +90,15 @@ func pools(g *Group) map[string]*pool {
 	return all
 }
 
-// sharing is the number of readers of each partition.
-func (p *pool) sharing() int { return (len(p.members) + p.partitions - 1) / p.partitions }
-
 // keep is step 3. As many members as the division leaves over keep one more.
 func (p *pool) keep(g *Group) {
-	places := p.sharing() * p.partitions
+	places := p.sharing * p.partitions
 	even, extra := places/len(p.members), places%len(p.members)
 	for i, m := range p.members {
 		for _, tp := range g.Members[m].Owned {
 			readers := p.readers[tp.TopicID]
 			for _, id := range tp.Partitions {
-				if id >= 0 && int(id) < len(readers) && len(readers[id]) < p.sharing() && p.load[i] < even+min(extra, 1) {
+				if id >= 0 && int(id) < len(readers) && len(readers[id]) < p.sharing && p.load[i] < even+min(extra, 1) {
 					readers[id] = append(readers[id], m)
 					p.load[i]++
 				}
@@ -96,10 +115,30 @@ func (p *pool) fill() {
 	for _, t := range p.topics {
 		readers := p.readers[t.ID]
 		for id := range readers {
-			for len(readers[id]) < p.sharing() {
+			for len(readers[id]) < p.sharing {
 				i := p.idlest(readers[id])
 				readers[id] = append(readers[id], p.members[i])
 				p.load[i]++
+			}
+		}
+	}
+}
+
+// level moves places to members that have too few. fill can leave a new member short,
+// because it takes only one of the free places of a partition.
+func (p *pool) level() {
+	if p.sharing == len(p.members) {
+		return
+	}
+	for _, t := range p.topics {
+		for _, readers := range p.readers[t.ID] {
+			for place, m := range readers {
+				from, _ := slices.BinarySearch(p.members, m)
+				if to := p.idlest(readers); p.load[from] > p.load[to]+1 {
+					readers[place] = p.members[to]
+					p.load[from]--
+					p.load[to]++
+				}
 			}
 		}
 	}

@@ -45,3 +45,28 @@ func TestSimple(t *testing.T) {
 		}
 	}
 }
+
+// TestWide lets members join one by one, as they do in a group.
+func TestWide(t *testing.T) {
+	for _, c := range []struct{ members, partitions, readers int }{
+		{1, 8, 1}, {8, 8, 8}, {8, 24, 8}, {64, 24, 16}, {100, 2, 50}, {20, 1000, 4}, {3, 5000, 1},
+	} {
+		g := &Group{Topics: []Topic{{Partitions: int32(c.partitions)}}}
+		for range c.members {
+			g.Members = append(g.Members, Member{Topics: []int{0}})
+			for m, assigned := range Wide(g) {
+				g.Members[m].Owned = assigned
+			}
+		}
+		readers, loads := make([]int, c.partitions), make([]int, c.members)
+		for m, member := range g.Members {
+			for _, p := range slices.Compact(member.Owned[0].Partitions) {
+				readers[p]++
+				loads[m]++
+			}
+		}
+		if slices.Min(readers) != c.readers || slices.Max(readers) != c.readers || slices.Max(loads)-slices.Min(loads) > 2 {
+			t.Errorf("%+v: readers %v, loads %v", c, readers, loads)
+		}
+	}
+}
