@@ -30,6 +30,7 @@ const (
 	DiskFilled            WarningCode = "disk_filled"
 	ACLMatchesNobody      WarningCode = "acl_matches_nobody"
 	QuotaMatchesNobody    WarningCode = "quota_matches_nobody"
+	OrderIgnored          WarningCode = "order_ignored"
 )
 
 // WarningCodes explains each code. The table in docs/warnings.md is generated from it.
@@ -61,5 +62,6 @@ var WarningCodes = []struct {
 	{BackupDeleted, "Restore points, or records that were set aside in the bucket, are deleted."},
 	{ACLMatchesNobody, "The ACL names a principal or an address that no login can have, so it allows and denies nothing."},
 	{QuotaMatchesNobody, "The quota names a principal such as `User:shop`, a group or a pattern. A quota takes one plain name, so it does not limit those clients."},
+	{OrderIgnored, "The group gets `ottla.share.order=key`, but is not a share group, so the config has no effect."},
 	{DiskFilled, "The moves may fill a disk, whose broker then refuses records. Either the disk would exceed `ottla.balance.disk.max.percent`, or the command could not read its free space."},
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/config"
 )
 
 const (
@@ -104,6 +106,7 @@ func (g Group) reads(topic string) bool {
 func groupConfigWarnings(ctx context.Context, cl *kgo.Client, group string, change ConfigChange) (all Warnings) {
 	codes := map[string]WarningCode{
 		ShareIsolation: AbortedRecordsExposed, shareLetters: DeadLettersDisabled, shareTTL: RecordsSkipped, shareLimit: RecordsSkipped,
+		config.ShareOrder: OrderIgnored,
 	}
 	for _, name := range change.Names() {
 		w := Warning{Code: codes[name], Group: group}
@@ -122,9 +125,24 @@ func groupConfigWarnings(ctx context.Context, cl *kgo.Client, group string, chan
 			all = append(all, limitWarnings(ctx, cl, w, before, after)...)
 		case name == shareTTL:
 			all = append(all, expiryWarnings(ctx, cl, w, before, after)...)
+		case name == config.ShareOrder && config.OrdersByKey(after):
+			all = append(all, orderWarnings(ctx, cl, w)...)
 		}
 	}
 	return all
+}
+
+// orderWarnings warns if the group that gets an order of keys exists, and is no share group.
+func orderWarnings(ctx context.Context, cl *kgo.Client, w Warning) Warnings {
+	groups, err := DescribeGroups(ctx, cl, []string{w.Group})
+	switch {
+	case err != nil:
+		return Warnings{w.CannotTell(err, "whether group %s is a share group", w.Group)}
+	case groups[0].Error != nil || groups[0].Type == ShareGroup:
+		return nil
+	}
+	return Warnings{w.Saying("%s has no effect on group %s, which is not a share group. Let share consumers read the topic, under another group id",
+		config.ShareOrder, w.Group)}
 }
 
 // limitWarnings names the topics in which a share group may give up records that are being retried.

@@ -21,6 +21,7 @@ var warningCommands = map[client.WarningCode]string{
 	client.RecordsRepeated:       "group reset-offsets, group redrive, delay start, topic trim, topic config, apply, restore",
 	client.ACLMatchesNobody:      "acl allow, acl deny",
 	client.QuotaMatchesNobody:    "quota set",
+	client.OrderIgnored:          "group config",
 	client.RecordsExposed:        "acl delete, topic config, apply, copy, group redrive, restore",
 	client.AbortedRecordsExposed: "group config, group redrive, cluster elect",
 	client.ValuesReverted:        "group redrive, delay start",
