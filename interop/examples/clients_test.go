@@ -24,17 +24,28 @@ func TestPython(t *testing.T) {
 	checkLanguage(t, "python", []string{python, "producer.py"}, []string{python, "consumer.py"})
 }
 
-// The milk of customer 2 fails twice, and that customer's salt must wait for it.
 func TestPythonWorkersKeepTheSequence(t *testing.T) {
-	t.Parallel()
 	python := filepath.Join(filepath.Dir(target.Installed(t, "example-python", ".stamp")), "bin", "python")
+	checkWorker(t, "python", []string{python, "producer.py"}, []string{python, "worker.py"})
+}
+
+func TestJavaWorkersKeepTheSequence(t *testing.T) {
+	if !target.Long() {
+		t.Skip("it starts two more JVMs; OTTLA_TEST=long runs it")
+	}
+	checkWorker(t, "java", java(t, "example-java", "OrderProducer.java"), java(t, "example-java", "OrderWorker.java"))
+}
+
+// checkWorker lets the milk of customer 2 fail twice. That customer's salt must wait for it.
+func checkWorker(t *testing.T, language string, producer, worker []string) {
+	t.Parallel()
 	ottla, err := target.Binary()
 	must(t, err)
-	s := newShop(t, filepath.Join(examples, "python"))
+	s := newShop(t, filepath.Join(examples, language))
 	s.ended(s.start(ottla, "group", "config", "shipping", "-b", s.addr,
 		"--set", "share.auto.offset.reset=earliest", "--set", "ottla.share.retry.backoff.ms=100", "--set", "ottla.share.order=key"), 0)
-	s.ended(s.start(python, "producer.py"), 0)
-	p := s.start(python, "worker.py")
+	s.ended(s.start(producer...), 0)
+	p := s.start(worker...)
 	s.await(p, func() error {
 		if shipped := strings.Count(p.out.Tail(100), "shipped"); shipped < len(orders) {
 			return fmt.Errorf("%d orders are shipped", shipped)
