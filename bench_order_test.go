@@ -13,29 +13,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla"
 	"ottla/internal/xsync"
+	"ottla/ottlatest"
 )
 
-// queueLoad is a backlog in one partition, and the members of a share group that work it off.
+// queueLoad is a backlog, and the members of a share group that work it off.
 type queueLoad struct {
 	order                  string
 	workers, keys, records int
 	hot                    float64 // the share of the records that have one key
 	work                   time.Duration
 	ahead                  bool // a member fetches while it works, which is franz-go's default
+	nodes, partitions      int
 }
 
-// BenchmarkKeyOrder measures ottla.share.order with franz-go, on a node that flushes.
-// Run it with -benchtime 1x. "busy" is the mean number of workers at work, and "sent/size" is what
-// they receive over the size of the keys and values.
+// BenchmarkKeyOrder measures ottla.share.order with franz-go, on nodes that flush.
+// Run it with -benchtime 1x. "busy" is the mean number of workers at work, "processed/done" is above 1 if records
+// come again, and "sent/size" is what the workers receive over the size of the keys and values.
 func BenchmarkKeyOrder(b *testing.B) {
-	const work = 10 * time.Millisecond
+	const fast, slow, slowest = 10 * time.Millisecond, 200 * time.Millisecond, 5 * time.Second
 	for _, l := range []queueLoad{
-		{"key", 8, 200, 4000, 0, work, true}, {"key", 8, 200, 4000, 0.1, work, true}, {"key", 8, 200, 4000, 0.1, work, false},
-		{"key", 64, 10_000, 40_000, 0, work, true}, {"none", 8, 10_000, 1_000_000, 0, 0, true}, {"key", 8, 10_000, 1_000_000, 0, 0, true},
+		{"key", 8, 200, 8000, 0, fast, true, 1, 1}, {"key", 8, 200, 1200, 0, slow, true, 1, 1}, {"key", 8, 200, 120, 0, slowest, true, 1, 1},
+		{"key", 8, 200, 8000, 0, fast, true, 3, 24}, {"key", 8, 200, 1200, 0, slow, true, 3, 24}, {"key", 8, 200, 120, 0, slowest, true, 3, 24},
+		{"key", 8, 200, 4000, 0.1, fast, true, 1, 1}, {"key", 8, 200, 4000, 0.1, fast, false, 1, 1}, {"key", 64, 10_000, 40_000, 0, fast, true, 1, 1},
+		{"none", 8, 10_000, 1_000_000, 0, 0, true, 1, 1}, {"key", 8, 10_000, 1_000_000, 0, 0, true, 1, 1},
 	} {
-		b.Run(fmt.Sprintf("order=%s/workers=%d/keys=%d/hot=%v/work=%v/ahead=%t", l.order, l.workers, l.keys, l.hot, l.work, l.ahead), func(b *testing.B) {
+		name := fmt.Sprintf("order=%s/nodes=%d/partitions=%d/workers=%d/keys=%d/hot=%v/work=%v/ahead=%t", l.order, l.nodes, l.partitions, l.workers, l.keys, l.hot, l.work, l.ahead)
+		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				l.run(b)
 			}
@@ -53,20 +57,18 @@ func (r *received) OnBrokerRead(_ kgo.BrokerMetadata, key int16, bytes int, _, _
 }
 
 func (l queueLoad) run(b *testing.B) {
-	node, err := ottla.Start(b.Context(), ottla.Config{Dir: b.TempDir(), Properties: map[string]string{
+	node := ottlatest.Start(b, ottlatest.Nodes(l.nodes), ottlatest.With(map[string]string{
+		"ottla.durability":             "fsync",
 		"offsets.topic.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
 		// A member that has joined gets the partition with its next heartbeat, which by default takes five seconds.
 		"group.share.min.heartbeat.interval.ms": "200", "group.share.heartbeat.interval.ms": "200", "group.share.assignment.interval.ms": "0",
-	}})
-	if err != nil {
-		b.Fatal(err)
-	}
+	}))
 	defer node.Close()
 	size := l.fill(b, node.Addr())
 	ctx, finish := context.WithTimeout(b.Context(), 5*time.Minute)
 	defer finish()
 	var bytes received
-	var done, busy, began, ended atomic.Int64
+	var processed, done, busy, began, ended atomic.Int64
 	var workers sync.WaitGroup
 	opts := []kgo.Opt{kgo.SeedBrokers(node.Addr()), kgo.ShareGroup("g"), kgo.ConsumeTopics("t"), kgo.WithHooks(&bytes)}
 	if !l.ahead {
@@ -80,11 +82,13 @@ func (l queueLoad) run(b *testing.B) {
 		workers.Go(func() {
 			defer client.Close()
 			for ctx.Err() == nil {
-				records, start := client.PollFetches(ctx).NumRecords(), time.Now()
+				fetches := client.PollFetches(ctx)
+				records, start := fetches.NumRecords(), time.Now()
 				began.CompareAndSwap(0, start.UnixNano())
 				xsync.Sleep(b.Context(), time.Duration(records)*l.work) // it stands for the work, such as calls to a database
 				busy.Add(int64(time.Since(start)))
-				if records > 0 && done.Add(int64(records)) >= int64(l.records) {
+				processed.Add(int64(records))
+				if first := firstDeliveries(fetches); first > 0 && done.Add(first) == int64(l.records) {
 					ended.Store(time.Now().UnixNano())
 					finish()
 				}
@@ -93,12 +97,22 @@ func (l queueLoad) run(b *testing.B) {
 	}
 	workers.Wait()
 	if done.Load() != int64(l.records) {
-		b.Fatalf("%d deliveries of %d records", done.Load(), l.records)
+		b.Fatalf("%d of %d records were delivered", done.Load(), l.records)
 	}
 	elapsed := time.Duration(ended.Load() - began.Load())
 	b.ReportMetric(float64(busy.Load())/float64(elapsed), "busy")
+	b.ReportMetric(float64(processed.Load())/float64(l.records), "processed/done")
 	b.ReportMetric(float64(l.records)/elapsed.Seconds(), "records/s")
 	b.ReportMetric(float64(bytes.Load())/float64(size), "sent/size")
+}
+
+func firstDeliveries(fetches kgo.Fetches) (n int64) {
+	for r := range fetches.RecordsAll() {
+		if r.DeliveryCount() == 1 {
+			n++
+		}
+	}
+	return n
 }
 
 // fill writes the backlog in batches of 16 KiB, and configures the group. It returns the size of all keys and values.
@@ -108,7 +122,7 @@ func (l queueLoad) fill(b *testing.B, addr string) (size int) {
 		b.Fatal(err)
 	}
 	defer client.Close()
-	if _, err := kadm.NewClient(client).CreateTopic(b.Context(), 1, 1, nil, "t"); err != nil {
+	if _, err := kadm.NewClient(client).CreateTopic(b.Context(), int32(l.partitions), int16(l.nodes), nil, "t"); err != nil {
 		b.Fatal(err)
 	}
 	configs := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
