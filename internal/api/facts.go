@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -58,6 +59,13 @@ func (h *Handler) addFacts(ctx context.Context, r *Request, query []byte, resp *
 	}
 	if q.TotalLag && v.operator && h.TotalLag != nil {
 		report.TotalLags = []facts.LagSeries{h.TotalLag()}
+	}
+	if q.Troubles && h.Troubles != nil {
+		all := h.Troubles()
+		report.Troubles = map[string][]string{}
+		for _, id := range v.visible(acl.Group, slices.Collect(maps.Keys(all))) {
+			report.Troubles[id] = all[id]
+		}
 	}
 	if q.Clients {
 		h.Activity.AddClients(report, v.owns)

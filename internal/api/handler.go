@@ -80,6 +80,8 @@ type Handler struct {
 	LagHistory func(group string, visible func(topic string) bool) *facts.LagHistory
 	// TotalLag returns the history of all those groups together. It may be nil.
 	TotalLag func() facts.LagSeries
+	// Troubles is monitoring.Troubles.Of. It may be nil.
+	Troubles func() map[string][]string
 	// BucketCommand is nil without a bucket.
 	BucketCommand func(context.Context, health.BucketCommand) error
 	// Mirrors describes this broker's part in the mirrors. MirrorCommand carries out a command of 'ottla mirror'.

@@ -92,6 +92,7 @@ type Node struct {
 	lentFiles  atomic.Int64 // descriptors of segments that HTTP connections use
 	monitored  atomic.Pointer[monitoring.Node]
 	lags       monitoring.LagHistories
+	troubles   monitoring.Troubles
 	retiring   atomic.Bool
 	stopChecks stopChecks
 	reported   reported

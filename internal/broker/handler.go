@@ -32,7 +32,7 @@ func (n *Node) initBrokerHandler() {
 	h.FullTopics = n.fullTopics
 	h.Status, h.Delays = n.describeHealth, n.describeDelays
 	h.AskControllers = n.askControllers
-	h.LagHistory, h.TotalLag = n.lags.Of, n.lags.Total
+	h.LagHistory, h.TotalLag, h.Troubles = n.lags.Of, n.lags.Total, n.groupTroubles
 	h.Mirrors, h.MirrorCommand, h.OfferCut = n.mirrors.Answer, n.mirrors.Do, n.mirrors.Offer
 	if n.backup != nil {
 		h.BucketCommand = n.backup.Do

@@ -162,6 +162,7 @@ func (n *Node) offlinePaths() []string {
 func (n *Node) exposeMetrics() {
 	n.watchBudgets()
 	monitoring.Logs{Host: &n.host}.ServeFirstRecords()
+	monitoring.Logs{Host: &n.host}.ServeLeaderFacts(n.shares.KeyOrders)
 	n.monitoredFrom = n.controller.Image().Offset
 	n.monitored.Store(&monitoring.Node{
 		Broker: n.static.BrokerRole, Controller: n.static.ControllerRole, Quotas: n.quotas, Telemetry: n.handler.Telemetry,
@@ -173,7 +174,7 @@ func (n *Node) exposeMetrics() {
 		Now: n.env.Now, PartitionsMax: int(n.static.Ottla.MetricsPartitionsMax),
 		MemoryMax: n.static.Ottla.MemoryMax, SuppressedLines: n.logs.Suppressed, Transactions: n.transactions.Metrics,
 		Balance: n.balancing.balancer.Status, Delays: n.delays, Mirrors: n.mirrors, GroupFacts: n.groupFacts, Rebalances: n.groups.Rebalances(),
-		Repairs: n.repairs, Overdue: n.overdue.Late,
+		Repairs: n.repairs, Overdue: n.overdue.Late, LeaderFacts: monitoring.Logs{Host: &n.host}.LeaderFacts,
 	})
 }
 
@@ -228,6 +229,14 @@ func (n *Node) groupFacts(id string) facts.Group {
 	return facts.Group{Events: n.activity.Events(activity.Group(id)), Lag: n.lags.Of(id, func(string) bool { return true })}
 }
 
+// groupTroubles returns nothing while the node starts.
+func (n *Node) groupTroubles() map[string][]string {
+	if node := n.monitored.Load(); node != nil {
+		return n.troubles.Of(node)
+	}
+	return nil
+}
+
 // sampleLags keeps the history of the groups until ctx is done.
 func (n *Node) sampleLags(ctx context.Context) {
 	// An offset takes up to 400 bytes of history, so all of them take at most 1.4 % of the memory.
@@ -256,7 +265,7 @@ func (n *Node) groupLags(ctx context.Context, limit int) ([]monitoring.Group, in
 func monitoredGroups(figures []group.Metrics, shares bool) []monitoring.Group {
 	groups := make([]monitoring.Group, len(figures))
 	for i, f := range figures {
-		groups[i] = monitoring.Group{ID: f.Group, Members: f.Members, Share: shares, Topics: f.Topics, Omitted: f.Omitted}
+		groups[i] = monitoring.Group{ID: f.Group, Members: f.Members, Share: shares, Topics: f.Topics, Omitted: f.Omitted, State: f.State}
 		for _, o := range f.Offsets {
 			lag := monitoring.GroupLag{Topic: o.Topic, Partition: o.Partition, Committed: o.Offset, Done: o.Done, End: -1, Subscribed: o.Subscribed}
 			groups[i].Partitions = append(groups[i].Partitions, lag)

@@ -2,9 +2,12 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -87,6 +90,105 @@ func TestAlertBeforeRetentionBySize(t *testing.T) {
 	}, "ottla.http.listener=:9644", "log.retention.bytes=1000")
 }
 
+// expectEverywhere compares the codes of a group's diagnoses in its lag, in the list of groups and in the metrics.
+func expectEverywhere(r *clienttest.Rig, group string, want ...string) {
+	r.Helper()
+	var lags, list struct {
+		Groups []struct {
+			Name      string
+			Codes     []string `json:"diagnosis_codes"`
+			Diagnoses []struct{ Code string }
+		}
+	}
+	streams := Streams{Env: []string{BootstrapEnv + "=n1:9092"}, Dial: r.Net.Host("operator").Dial}
+	_, lagText, _ := run(r.T, streams, "group", "lag", group, "--format", "json")
+	_, listText, _ := run(r.T, streams, "group", "list", "--format", "json")
+	r.Check(nil, errors.Join(json.Unmarshal([]byte(lagText), &lags), json.Unmarshal([]byte(listText), &list)))
+	var told, listed, exported []string
+	for _, d := range lags.Groups[0].Diagnoses {
+		told = append(told, d.Code)
+	}
+	for _, g := range list.Groups {
+		if g.Name == group {
+			listed = g.Codes
+		}
+	}
+	for _, series := range regexp.MustCompile(`diagnosis\{code="(\w+)",group="`+group+`"`).FindAllStringSubmatch(scrapeOf(r, "n1")+scrapeOf(r, "n2"), -1) {
+		exported = append(exported, series[1])
+	}
+	if !slices.Equal(told, want) || !slices.Equal(listed, want) || !slices.Equal(exported, want) {
+		r.Errorf("group %s: want %v, got %v in the lag, %v in the list and %v in the metrics\n%s", group, want, told, listed, exported, lagText)
+	}
+}
+
+// Both groups have one coordinator, which therefore has to ask the other node about one topic.
+func TestTransactionsAreJudgedAlikeEverywhere(t *testing.T) {
+	clienttest.OnNodes(t, 2, func(r *clienttest.Rig) {
+		producer := r.NewClient(kgo.TransactionalID("import"), kgo.TransactionTimeout(time.Hour))
+		write := func() {
+			r.Check(nil, producer.BeginTransaction())
+			r.Write(producer, "a", 0, "k=1")
+			r.Write(producer, "b", 0, "k=1")
+		}
+		expect := func(want ...string) {
+			r.Helper()
+			clienttest.Elapse(16 * time.Minute)
+			expectEverywhere(r, "a", want...)
+			expectEverywhere(r, "b", want...)
+		}
+		r.PlaceOn("a", []int32{1})
+		r.PlaceOn("b", []int32{2})
+		write()
+		r.Check(nil, producer.EndTransaction(r.Context(), kgo.TryCommit))
+		for _, name := range []string{"a", "b"} {
+			consumer := r.NewClient(kgo.ConsumerGroup(name), kgo.ConsumeTopics(name), kgo.DisableAutoCommit(), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+			r.Check(nil, consumer.CommitRecords(r.Context(), consumer.PollFetches(r.Context()).Records()...))
+		}
+		write()
+		expect("open_transaction")
+		r.Check(nil, producer.EndTransaction(r.Context(), kgo.TryAbort))
+		expect()
+	}, "ottla.http.listener=:9644", "transaction.max.timeout.ms=3600000")
+}
+
+func TestNewCausesAreNamedEverywhere(t *testing.T) {
+	clienttest.OnNodes(t, 2, func(r *clienttest.Rig) {
+		r.Create("orders", 1)
+		r.Write(r.Kafka, "orders", 0, "a=1")
+		consumer := r.NewClient(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.MetadataMaxAge(time.Hour))
+		r.Check(nil, consumer.CommitRecords(r.Context(), consumer.PollFetches(r.Context()).Records()...))
+		clienttest.Elapse(time.Minute)
+		_, err := r.Admin.UpdatePartitions(r.Context(), 2, "orders")
+		r.Check(nil, err)
+		clienttest.Elapse(time.Second)
+		r.Write(r.NewClient(kgo.RecordPartitioner(kgo.ManualPartitioner())), "orders", 1, "b=1")
+		for range 3 {
+			_ = r.Admin.CommitAllOffsets(r.Context(), "billing", kadm.OffsetsList{{Topic: "orders", LeaderEpoch: -1}}.Offsets()) // it is refused
+		}
+		clienttest.Elapse(70 * time.Second)
+		expectEverywhere(r, "billing", "not_a_member", "unassigned")
+
+		r.Create("jobs", 1)
+		worker := r.NewClient(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
+		for i := range 12 {
+			if i == 3 { // the group has started at the end by now
+				r.Write(r.Kafka, "jobs", 0, "bad=1")
+			}
+			ctx, cancel := context.WithTimeout(r.Context(), 5*time.Second)
+			worker.PollFetches(ctx).EachRecord(func(record *kgo.Record) { record.Ack(kgo.AckRelease) })
+			cancel()
+		}
+		expectEverywhere(r, "workers", "records_dropped")
+
+		streams := Streams{Env: []string{BootstrapEnv + "=n1:9092"}, Dial: r.Net.Host("operator").Dial}
+		for command, want := range map[string]string{"group lag billing": "lag unknown", "topic describe orders": "it has 2 partitions now", "group list": "workers  records_dropped"} {
+			if _, out, errs := run(r.T, streams, strings.Fields(command)...); !strings.Contains(out+errs, want) || strings.Contains(out, "records_dropped") {
+				r.Errorf("%s: want %q in\n%s%s", command, want, out, errs)
+			}
+		}
+	}, "ottla.http.listener=:9644")
+}
+
 func TestDescribeWithAnApplicationsRights(t *testing.T) {
 	a := securedCluster(t)
 	a.step(execute, `
@@ -122,9 +224,9 @@ func TestAlertForAPartitionWithoutACommit(t *testing.T) {
 // The states of the two partitions may be on any of the nodes.
 func TestShareGroupInTrouble(t *testing.T) {
 	clienttest.OnNodes(t, 2, func(r *clienttest.Rig) {
-		r.Create("jobs", 2, "retention.ms=300000")
+		r.Create("jobs", 2, "retention.ms=600000")
 		worker := r.NewClient(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.ShareMaxRecords(1), kgo.ShareMaxRecordsStrict())
-		for range 12 {
+		for range 36 {
 			r.Write(r.Kafka, "jobs", 0, clienttest.Fillers("key", 10)...)
 			ctx, cancel := context.WithTimeout(r.Context(), 10*time.Second) // the first poll only starts the group, at the end
 			worker.PollFetches(ctx)
@@ -151,10 +253,10 @@ func TestShareGroupInTrouble(t *testing.T) {
 
 func TestAlertForAGroupWithoutAnyCommit(t *testing.T) {
 	clienttest.OnNodes(t, 1, func(r *clienttest.Rig) {
-		for _, name := range []string{"busy", "quiet"} {
+		for name, start := range map[string]kgo.Offset{"busy": kgo.NewOffset().AtStart(), "quiet": kgo.NewOffset().AtEnd()} {
 			r.Create(name, 1)
 			r.Write(r.Kafka, name, 0, "a=1", "b=2")
-			r.NewClient(kgo.ConsumerGroup(name), kgo.ConsumeTopics(name), kgo.DisableAutoCommit())
+			r.NewClient(kgo.ConsumerGroup(name), kgo.ConsumeTopics(name), kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(start))
 		}
 		clienttest.Elapse(time.Minute)
 		r.Write(r.Kafka, "busy", 0, "a=1", "b=2")

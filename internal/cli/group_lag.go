@@ -99,6 +99,9 @@ func writeLag(w io.Writer, lag client.GroupLag) {
 	if lag.Uncommitted > 0 {
 		fmt.Fprintf(w, "  partitions without a commit: %d (their records are not in the lag)\n", lag.Uncommitted)
 	}
+	if lag.Unassigned > 0 {
+		fmt.Fprintf(w, "  records in partitions without a member: %d\n", lag.Unassigned)
+	}
 	if lag.Unknown > 0 {
 		fmt.Fprintf(w, "  partitions whose end is unknown: %d (the real lag may be higher; see 'ottla cluster health')\n", lag.Unknown)
 	}

@@ -2,7 +2,9 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,6 +18,8 @@ func (a *App) groupList(l *link) *cobra.Command {
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List groups",
+		Long: `List groups. Those that have a diagnosis are named again on standard error. In JSON, they have
+the field diagnosis_codes.`,
 		Args:    usageArgs(cobra.NoArgs),
 		Example: example("ottla group list --state Stable,Empty --type consumer"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -36,14 +40,39 @@ func (a *App) listGroups(ctx context.Context, cl *kgo.Client, states, types []st
 	if err != nil {
 		return err
 	}
+	troubles, complete := client.GroupTroubles(ctx, cl)
+	for i, g := range groups {
+		groups[i].Diagnoses = troubles[g.Name]
+	}
 	result := struct {
 		Groups []client.ListedGroup `json:"groups"`
 	}{groups}
-	return a.Print(result, func(w io.Writer) {
+	err = a.Print(result, func(w io.Writer) {
 		table := newTable("NAME", "TYPE", "STATE", "PROTOCOL", "#COORDINATOR")
 		for _, g := range groups {
 			table.row(g.Name, g.Type, g.State, g.ProtocolType, g.Coordinator)
 		}
 		table.write(w)
 	})
+	if err != nil {
+		return err
+	}
+	a.explain("groups", 1, func(w io.Writer) { writeTroubles(w, groups) })
+	if !complete {
+		a.Notef("note: A broker has not told which of its groups are in trouble.")
+	}
+	return nil
+}
+
+func writeTroubles(w io.Writer, groups []client.ListedGroup) {
+	table := newTable("NAME", "DIAGNOSES")
+	for _, g := range groups {
+		if len(g.Diagnoses) > 0 {
+			table.row(g.Name, strings.Join(g.Diagnoses, ","))
+		}
+	}
+	if len(table.rows) > 0 {
+		fmt.Fprintln(w, "\ngroups in trouble ('ottla group lag GROUP' says why)")
+		table.writeEscaped(w)
+	}
 }

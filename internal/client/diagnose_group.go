@@ -159,3 +159,13 @@ func (lag *GroupLag) markBlocked(t diagnosis.Topic) {
 		}
 	}
 }
+
+// GroupTroubles returns the codes of each group with a diagnosis, as its coordinator sees it. Apache Kafka tells none.
+// complete is false if a broker has not answered.
+func GroupTroubles(ctx context.Context, cl *kgo.Client) (codes map[string][]string, complete bool) {
+	report, err := AskFacts(ctx, cl, facts.Query{Troubles: true})
+	if report == nil {
+		return nil, err == nil
+	}
+	return report.Troubles, len(report.Missing) == 0
+}

@@ -100,7 +100,6 @@ func (dg Diagnoser) openTxns(ctx context.Context, ends map[Partition]int64) map[
 }
 
 func (dg Diagnoser) addSimilar(ctx context.Context, topics []diagnosis.Topic) {
-	const maxSimilar = 5
 	var all []string
 	for i, t := range topics {
 		if !t.WantsSimilar() {
@@ -109,8 +108,8 @@ func (dg Diagnoser) addSimilar(ctx context.Context, topics []diagnosis.Topic) {
 		if all == nil {
 			all = TopicNames(ctx, dg.Client)()
 		}
-		names := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return !diagnosis.IsSimilar(name, t.Name) })
-		if len(names) == 0 || len(names) > maxSimilar { // so many are a naming scheme
+		names := diagnosis.SimilarNames(t.Name, all)
+		if len(names) == 0 {
 			continue
 		}
 		report, _ := gatherFacts(ctx, dg.Client, facts.Query{Topics: names})
@@ -154,6 +153,7 @@ func (dg Diagnoser) glance(ctx context.Context, topic string, scans []*fetch.Sca
 		if err != nil {
 			return
 		}
+		log.FetchBytes = 1 << 20 // the first fetch has mostly been enough, unless many records are aborted
 		for _, c := range chunks {
 			c.Next = c.After
 			for _, r := range c.Records {

@@ -29,6 +29,8 @@ type ListedGroup struct {
 	State        string `json:"state"`
 	ProtocolType string `json:"protocol_type"`
 	Coordinator  int32  `json:"coordinator"` // node id
+	// Diagnoses has the codes of GroupTroubles, if the caller has asked for them.
+	Diagnoses []string `json:"diagnosis_codes,omitempty"`
 }
 
 // ListGroups asks every broker for the groups that it coordinates.
@@ -57,7 +59,7 @@ func listGroups(ctx context.Context, cl *kgo.Client, req *kmsg.ListGroupsRequest
 			return nil, err
 		}
 		for _, g := range resp.Groups {
-			groups = append(groups, ListedGroup{g.Group, strings.ToLower(g.GroupType), g.GroupState, g.ProtocolType, shard.Meta.NodeID})
+			groups = append(groups, ListedGroup{g.Group, strings.ToLower(g.GroupType), g.GroupState, g.ProtocolType, shard.Meta.NodeID, nil})
 		}
 	}
 	slices.SortFunc(groups, func(x, y ListedGroup) int { return strings.Compare(x.Name, y.Name) })

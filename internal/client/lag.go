@@ -16,18 +16,20 @@ import (
 // GroupLag is how far a group is behind. The sums are over the partitions for
 // which it has committed an offset. Lag is UnknownLag if one of those is beyond the end.
 type GroupLag struct {
-	Name        string         `json:"name"`
-	Type        string         `json:"type"`
-	State       string         `json:"state"`
-	Lag         int64          `json:"lag"`          // records, as in Kafka's tools
-	LagSeconds  float64        `json:"lag_seconds"`  // of the partition that is furthest behind
-	RetainedLag int64          `json:"retained_lag"` // without the records below the log start
-	Uncommitted int            `json:"partitions_without_commit"`
-	Unknown     int            `json:"partitions_with_unknown_lag"` // they have no leader
-	UnknownAge  int            `json:"partitions_with_unknown_age"` // their next record could not be read
-	BeyondEnd   int            `json:"partitions_beyond_end"`       // the group would skip their next records
-	Partitions  []PartitionLag `json:"partitions"`
-	Error       *Problem       `json:"error,omitempty"`
+	Name        string  `json:"name"`
+	Type        string  `json:"type"`
+	State       string  `json:"state"`
+	Lag         int64   `json:"lag"`          // records, as in Kafka's tools
+	LagSeconds  float64 `json:"lag_seconds"`  // of the partition that is furthest behind
+	RetainedLag int64   `json:"retained_lag"` // without the records below the log start
+	Uncommitted int     `json:"partitions_without_commit"`
+	Unknown     int     `json:"partitions_with_unknown_lag"` // they have no leader
+	UnknownAge  int     `json:"partitions_with_unknown_age"` // their next record could not be read
+	BeyondEnd   int     `json:"partitions_beyond_end"`       // the group would skip their next records
+	// Unassigned counts the records in partitions that have neither a commit nor a member, of topics that the members read.
+	Unassigned int64          `json:"unassigned_records,omitempty"`
+	Partitions []PartitionLag `json:"partitions"`
+	Error      *Problem       `json:"error,omitempty"`
 
 	// Diagnoser.Lags sets the next fields. Blocked is the sum of the partitions.
 	Diagnosed
@@ -37,11 +39,12 @@ type GroupLag struct {
 	group Group
 }
 
-// IsUnknown reports whether the sums say nothing: the lag of no partition is known, and there may be records to read.
+// IsUnknown reports whether the sums say nothing: the lag of no partition is known and there may be records to read,
+// or they leave out records that no member reads.
 func (lag *GroupLag) IsUnknown() bool {
 	known := slices.ContainsFunc(lag.Partitions, func(p PartitionLag) bool { return p.Lag != nil })
 	records := slices.ContainsFunc(lag.Partitions, func(p PartitionLag) bool { return p.End == nil || *p.End > p.start })
-	return lag.BeyondEnd > 0 || !known && (records || len(lag.Partitions) == 0)
+	return lag.BeyondEnd > 0 || lag.Unassigned > 0 || !known && (records || len(lag.Partitions) == 0)
 }
 
 // PartitionLag is the lag of one partition. Unknown values are null. Without a
@@ -191,11 +194,18 @@ func topicsOfRows(ctx context.Context, cl *kgo.Client, rows map[Partition]*Parti
 }
 
 func (lag *GroupLag) add(rows map[Partition]*PartitionLag) {
+	read := map[string]bool{}
+	for _, row := range rows {
+		read[row.Topic] = read[row.Topic] || row.Member != ""
+	}
 	for _, p := range slices.SortedFunc(maps.Keys(rows), ComparePartitions) {
 		row := *rows[p]
 		lag.Partitions = append(lag.Partitions, row)
 		if row.Committed == nil {
 			lag.Uncommitted++
+			if read[row.Topic] && row.Member == "" && row.End != nil {
+				lag.Unassigned += *row.End - row.start
+			}
 		} else if row.End == nil {
 			lag.Unknown++
 		} else if row.BeyondEnd() {

@@ -15,7 +15,7 @@ import (
 
 // groupTable lists the groups for which lagOf returns true.
 func groupTable(s *snapshot, lagOf func(name string, g *client.GroupSummary) (int64, bool)) *tableData {
-	table := newTableData("GROUP", "TYPE", "STATE", "#LAG")
+	table := newTableData("GROUP", "TYPE", "STATE", "#LAG", "DIAGNOSES")
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
 		g := s.Groups[name]
 		if lag, listed := lagOf(name, g); listed {
@@ -23,10 +23,27 @@ func groupTable(s *snapshot, lagOf func(name string, g *client.GroupSummary) (in
 			if len(g.TopicLags) > 0 || lag == client.UnknownLag {
 				shown = lagCell(lag).atLeastIf(g.LacksCommits() && lag != client.UnknownLag)
 			}
-			table.add(linkCell("group", name), textCell(g.Type), stateCell(g.State), shown)
+			table.add(linkCell("group", name), textCell(g.Type), groupStateCell(g.State, len(s.troubles[name]) > 0), shown, s.troublesCell(name))
 		}
 	}
 	return table
+}
+
+// groupStateCell does not show a group in trouble as green.
+func groupStateCell(state string, troubled bool) cell {
+	if troubled {
+		return styledCell(state, "state "+stateClass("diagnosis"))
+	}
+	return stateCell(state)
+}
+
+func (s *snapshot) troublesCell(group string) cell {
+	if len(s.troubles[group]) == 0 {
+		return emptyCell.unknownIf(s.lacksTroubles)
+	}
+	codes := linkCell("group", group)
+	codes.Text = strings.Join(s.troubles[group], ", ")
+	return codes
 }
 
 func missingGroups(possible bool) []string {
@@ -62,7 +79,7 @@ func (v *visit) group() {
 		}
 		return nil
 	})
-	v.addPanel("Members", hint("group describe", v.name), (*call).showMembers)
+	v.addPanel("Members", hint("group describe", v.name), func(c *call) error { return c.showMembers(len(lag.Diagnoses) > 0) })
 	v.showDiagnoses(lag.Diagnosed)
 	v.showEvents("Events", lag.Diagnosed)
 }
@@ -79,7 +96,7 @@ func (c *call) showLag(g client.GroupLag) {
 	if g.Uncommitted == len(g.Partitions) {
 		age = emptyCell
 	}
-	c.addFacts([]fact{{"TYPE", textCell(g.Type)}, {"STATE", stateCell(g.State)}, {"LAG", total}, {"AGE", age}})
+	c.addFacts([]fact{{"TYPE", textCell(g.Type)}, {"STATE", groupStateCell(g.State, len(g.Diagnoses) > 0)}, {"LAG", total}, {"AGE", age}})
 	if g.BeyondEnd > 0 {
 		c.addText("partitions with an offset beyond the end: %d (the group would skip their next records; reset its offsets)", g.BeyondEnd)
 	}
@@ -94,6 +111,9 @@ func (c *call) showLag(g client.GroupLag) {
 	}
 	if g.Uncommitted > 0 {
 		c.addText("partitions without a commit: %d (their records are not in the lag)", g.Uncommitted)
+	}
+	if g.Unassigned > 0 {
+		c.addText("records in partitions without a member: %d", g.Unassigned)
 	}
 	if len(g.Partitions) == 0 {
 		c.addText("no partitions")
@@ -112,14 +132,14 @@ func (c *call) showLag(g client.GroupLag) {
 	c.addTable(t)
 }
 
-func (c *call) showMembers() error {
+func (c *call) showMembers(troubled bool) error {
 	groups, err := client.DescribeGroups(c.ctx, c.kafka, []string{c.name})
 	if err != nil || !c.checkAmong("group "+c.name, groups[0].Error, client.GroupNames(c.ctx, c.kafka)) {
 		return err
 	}
 	g := groups[0]
 	c.addFacts([]fact{
-		{"TYPE", textCell(g.Type)}, {"STATE", stateCell(g.State)}, {"ASSIGNOR", textCell(g.Assignor)},
+		{"TYPE", textCell(g.Type)}, {"STATE", groupStateCell(g.State, troubled)}, {"ASSIGNOR", textCell(g.Assignor)},
 		{"COORDINATOR", brokerCell(g.Coordinator)}, {"EPOCH", textCell(display.Optional(g.Epoch))},
 	})
 	switch {

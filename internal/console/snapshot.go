@@ -21,6 +21,9 @@ type snapshot struct {
 	rates     map[string]cell // records per second, of the topics in both snapshots
 	lags      facts.LagSeries // of all groups
 	groupLags map[string]facts.LagSeries
+	// troubles has the codes of each group's diagnoses. With lacksTroubles, other groups may have some too.
+	troubles      map[string][]string
+	lacksTroubles bool
 }
 
 const (
@@ -56,7 +59,14 @@ func (v *visit) snapshot() (*snapshot, error) {
 	}
 	defer cl.Close()
 	s := &snapshot{at: time.Now()}
-	if s.Summary, err = client.Summarize(v.ctx, cl); err != nil {
+	var asking sync.WaitGroup
+	asking.Go(func() {
+		troubles, complete := client.GroupTroubles(v.ctx, cl)
+		s.troubles, s.lacksTroubles = troubles, !complete
+	})
+	s.Summary, err = client.Summarize(v.ctx, cl)
+	asking.Wait()
+	if err != nil {
 		return nil, err
 	}
 	if v.incomplete() {

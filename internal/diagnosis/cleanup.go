@@ -30,11 +30,38 @@ func (t *Topic) oldTimestamps(r *Result) {
 	}
 }
 
+// futureTimestamps finds a segment that outlives its retention by half or more, or by an hour once it is due.
+// Retention deletes in order, so all later segments stay too.
+func (t *Topic) futureTimestamps(r *Result) (found bool) {
+	for _, p := range t.Partitions {
+		if p.Retention == nil || p.Retention.Ms < 0 {
+			continue
+		}
+		retention := millis(p.Retention.Ms)
+		limit := max(settled, retention/2)
+		if !p.Oldest.IsZero() && t.Now.Sub(p.Oldest) > retention {
+			limit = min(limit, time.Hour)
+		}
+		for _, d := range p.Retention.Deletions {
+			if ahead := millis(d.At.UnixMilli() - t.Now.UnixMilli() - p.Retention.Ms); !d.At.IsZero() && ahead > limit {
+				r.add(Diagnosis{
+					Code: RetentionWaits,
+					Message: fmt.Sprintf("A record of partition %d has a timestamp %s in the future, so the records from offset %d on stay for another %s, although retention.ms is %s.",
+						p.Partition, span(ahead), max(d.From, p.Start), span(d.At.Sub(t.Now)), span(retention)),
+					Remedy: "Correct the producer's clock or timestamps. Lower the topic's message.timestamp.after.max.ms to refuse such records.",
+				})
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // retentionWaits explains records that outlive their retention. With Kafka's defaults, a record stays for up
 // to twice the retention, so that much is only worth a note.
 func (t *Topic) retentionWaits(r *Result) {
 	for _, p := range t.Partitions {
-		if p.Retention == nil || len(p.Retention.Deletions) == 0 || p.Oldest.IsZero() || r.Has(OldTimestamps) {
+		if p.Retention == nil || len(p.Retention.Deletions) == 0 || p.Oldest.IsZero() {
 			continue
 		}
 		retention, age, goes := millis(p.Retention.Ms), t.Now.Sub(p.Oldest), p.Retention.Deletions[0].At
@@ -42,10 +69,6 @@ func (t *Topic) retentionWaits(r *Result) {
 		old := fmt.Sprintf("The oldest records of partition %d are %s old, although retention.ms is %s.", p.Partition, span(age), span(retention))
 		d := Diagnosis{Code: RetentionWaits, Remedy: "Retention deletes only whole segments. Lower segment.ms to delete records sooner."}
 		switch {
-		case overdue && goes.Sub(t.Now) > retention+time.Hour:
-			d.Message = fmt.Sprintf("%s They stay for another %s, because their segment has a timestamp in the future.", old, span(goes.Sub(t.Now)))
-			d.Remedy = "Correct the producer's timestamps, and lower message.timestamp.after.max.ms."
-			r.add(d)
 		case overdue && open && p.Open.Closes.After(goes):
 			d.Message = fmt.Sprintf("%s While writes continue, they stay until their segment closes, in %s or when it is full.", old, span(p.Open.Closes.Sub(t.Now)))
 			r.add(d)

@@ -3,8 +3,9 @@
 //
 // Any fact may be missing, because the cluster is Apache Kafka, a node has just restarted, or the user
 // lacks a right. A rule without its facts says nothing. A rule that infers a cause says "probably".
+// What a healthy application may do on purpose is at most a note. Advice to skip a record needs evidence against it.
 //
-// Start reading at OfGroup and OfTopic.
+// Start reading at OfGroup and OfTopic. causes.go says which conclusion replaces which.
 package diagnosis
 
 import (
@@ -69,6 +70,12 @@ const (
 	Refused             Code = "refused"
 	Denied              Code = "denied"
 	TopicDeleted        Code = "topic_deleted"
+	RebalanceWaits      Code = "rebalance_waits"
+	Unassigned          Code = "unassigned"
+	NotAMember          Code = "not_a_member"
+	LocksExpired        Code = "locks_expired"
+	RecordsDropped      Code = "records_dropped"
+	PartitionsAdded     Code = "partitions_added"
 	Omitted             Code = "omitted"
 )
 
@@ -109,6 +116,15 @@ func (r *Result) addTo(list *[]Diagnosis, d Diagnosis) {
 // Has reports whether there is a diagnosis with one of the codes.
 func (r *Result) Has(codes ...Code) bool {
 	return slices.ContainsFunc(r.Diagnoses, func(d Diagnosis) bool { return slices.Contains(codes, d.Code) })
+}
+
+// Codes returns the codes of the diagnoses, sorted and each once.
+func (r *Result) Codes() (codes []string) {
+	for _, d := range r.Diagnoses {
+		codes = append(codes, string(d.Code))
+	}
+	slices.Sort(codes)
+	return slices.Compact(codes)
 }
 
 func filter[T any](all []T, keep func(T) bool) (kept []T) {

@@ -51,35 +51,39 @@ func (p Partition) String() string { return fmt.Sprintf("%d of %s", p.Partition,
 
 func (p Partition) hasUnread() bool { return p.Lag() > 0 && !p.Finished }
 
-// OfGroup diagnoses a group. The rules for causes come first, because some rules
-// for symptoms say nothing once the cause is known.
-func OfGroup(g Group) (r Result) {
+// OfGroup diagnoses a group.
+func OfGroup(g Group) Result {
 	if g.Lag == nil {
 		g.Lag = &facts.LagHistory{}
 	}
+	var r Result
+	lag := trendOf(g.Lag.Lag)
 	r.denials(g.Now, g.Denials, "Group", g.Name)
 	g.refusals(&r)
-	g.rebalances(&r)
+	g.rebalances(&r, lag)
+	g.rebalanceWaits(&r)
 	g.movedOffsets(&r)
 	g.missedRecords(&r)
-	g.keyOrder(&r)
 	for _, t := range g.Topics {
 		t.deleted(&r)
 		t.similarTopics(&r)
 	}
-	lag := trendOf(g.Lag.Lag)
-	if !g.Share { // its members share partitions, and commit no offsets
+	if g.Share { // its members share partitions, and commit no offsets
+		g.expiredLocks(&r)
+		g.droppedRecords(&r)
+		g.keyOrder(&r)
+	} else {
 		g.subscriptions(&r)
 		g.idleMembers(&r)
+		g.unassigned(&r)
 		g.openTransactions(&r)
 		g.stuck(&r, lag)
-		g.stuckWithoutMember(&r)
 		g.noCommits(&r)
 	}
 	g.pace(&r, lag)
 	g.retentionNear(&r)
 	g.offsetsExpiring(&r)
-	return r
+	return r.explained()
 }
 
 func (g *Group) topic(name string) *Topic {

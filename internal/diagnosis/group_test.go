@@ -8,6 +8,12 @@ import (
 	"ottla/internal/facts"
 )
 
+func joinAll(a *application, clients ...string) {
+	for _, client := range clients {
+		a.join(client)
+	}
+}
+
 // A healthy application must have no diagnosis at any sample.
 func TestHealthyGroups(t *testing.T) {
 	deployments := func(departure facts.Kind) func(*application) {
@@ -102,6 +108,60 @@ func TestHealthyGroups(t *testing.T) {
 				a.Topics[0].Open = map[int32]OpenTxn{0: {First: first, End: first + 5, LastWrite: a.Now}}
 			})
 		},
+		"a standby":                    func(a *application) { joinAll(a, "one", "two", "three"); a.run(time.Hour, a.keepUp) },
+		"two listeners with one group": func(a *application) { a.join("one", "orders"); a.join("two", "mails"); a.run(time.Hour, a.keepUp) },
+		"autoscaling": func(a *application) {
+			a.join("base")
+			for range 6 {
+				a.join("extra")
+				a.run(time.Minute, a.keepUp)
+				a.depart(1, facts.MemberLeft, "")
+				a.run(time.Minute, a.keepUp)
+			}
+		},
+		"a job that ends without closing its consumer": func(a *application) {
+			for range 6 {
+				a.join("job")
+				a.run(20*time.Second, a.keepUp)
+				a.run(40*time.Second, func() { a.write(20) })
+				a.depart(0, facts.MemberTimedOut, "")
+			}
+		},
+		"a task of four minutes": func(a *application) {
+			a.join("one")
+			a.run(5*time.Minute, a.keepUp)
+			a.run(4*time.Minute, func() { a.write(1) })
+		},
+		"a pause of nine minutes": func(a *application) {
+			a.join("one")
+			a.run(5*time.Minute, a.keepUp)
+			a.fetches(facts.Position{LastSeen: a.Now}, facts.Position{Partition: 1, LastSeen: a.Now})
+			a.run(9*time.Minute, func() { a.write(1) })
+		},
+		"a peak of four minutes": func(a *application) {
+			a.join("one")
+			a.run(5*time.Minute, a.keepUp)
+			a.run(4*time.Minute, func() { a.write(100); a.read(50) })
+		},
+		"a cache that never commits": func(a *application) {
+			a.forgetOffsets()
+			a.join("one")
+			a.run(time.Hour, func() {
+				a.write(5)
+				at := a.Partitions[0].End
+				a.fetches(facts.Position{Offset: at, LastSeen: a.Now}, facts.Position{Partition: 1, Offset: at, LastSeen: a.Now})
+			})
+		},
+		"reading what another job commits at checkpoints": func(a *application) {
+			a.join("one")
+			for range 6 {
+				first := a.Partitions[0].End
+				a.write(10)
+				a.Topics[0].Open = map[int32]OpenTxn{0: {First: first, End: first + 10, LastWrite: a.Now}, 1: {First: first, End: first + 10, LastWrite: a.Now}}
+				a.run(10*time.Minute, a.idle)
+				a.readAll()
+			}
+		},
 		"commits at checkpoints, without members as in Flink": checkpoints,
 		"commits at checkpoints, by a member": func(a *application) {
 			a.forgetOffsets()
@@ -133,8 +193,12 @@ func TestTroubledGroups(t *testing.T) {
 			}
 		}
 	}
+	retries := func(a *application, others func()) {
+		a.run(3*time.Minute, others)
+		a.fetches(facts.Position{Partition: 1, Repeats: 20, Repeated: 585, LastRepeat: a.Now})
+	}
 	reads := func(a *application, records int64) {
-		a.run(3*time.Minute, func() {
+		a.run(6*time.Minute, func() {
 			a.write(100)
 			a.read(records)
 		})
@@ -155,18 +219,36 @@ func TestTroubledGroups(t *testing.T) {
 		}},
 		{"two restarts, each just after the poll interval", "", "", comesAndGoes(2, 310*time.Second, facts.MemberLeft, "")},
 		{"crashes", "rebalancing", "heartbeats", comesAndGoes(3, time.Minute, facts.MemberTimedOut, "")},
-		{"restarts", "rebalancing", "two has left it 3 times", comesAndGoes(3, time.Minute, facts.MemberLeft, "")},
+		{"restarts", "(rebalancing)", "two has left it 3 times", comesAndGoes(3, time.Minute, facts.MemberLeft, "")},
 		{"restarts that have ended", "", "", func(a *application) {
 			comesAndGoes(3, time.Minute, facts.MemberLeft, "")(a)
 			a.run(5*time.Minute, a.keepUp)
 		}},
-		{"rejoins", "rebalancing", "The same members", func(a *application) {
+		{"rejoins", "(rebalancing)", "The same members", func(a *application) {
 			a.readAll()
 			a.run(2*time.Minute, func() { a.event(facts.Event{Kind: facts.MemberRejoined, Rebalance: true}) })
 		}},
-		{"a record that always fails", "stuck", "[consume orders -p 1 -o 585 -n 1]", func(a *application) {
-			a.run(30*time.Second, a.idle)
-			a.fetches(facts.Position{Partition: 1, Repeats: 20, Repeated: 585, LastRepeat: a.Now})
+		{"a consumer for each task", "rebalancing", "creates a consumer for each task", func(a *application) {
+			for range 12 {
+				a.join("two")
+				a.run(10*time.Second, a.keepUp)
+				a.depart(1, facts.MemberLeft, "")
+			}
+		}},
+		{"a record that always fails", "stuck", "skip the record. [consume orders -p 1 -o 585 -n 1]", func(a *application) {
+			retries(a, func() { a.write(1); a.readIn(0, 100) })
+		}},
+		{"a database that is down", "stuck (stuck)", "such as a database", func(a *application) { retries(a, func() { a.write(1) }) }},
+		{"a dead member in a rebalance", "rebalance_waits", "no heartbeat for 6 minutes. Its session ends in 4 minutes", func(a *application) {
+			a.run(6*time.Minute, a.idle)
+			a.Stable, a.Awaited = false, &facts.AwaitedMember{Waited: 5 * time.Minute, Silent: 6 * time.Minute, Session: 10 * time.Minute}
+		}},
+		{"a killed member in a deployment", "(rebalance_waits)", "probably dead", func(a *application) {
+			a.Stable, a.Awaited = false, &facts.AwaitedMember{Waited: 40 * time.Second, Silent: 44 * time.Second, Session: 45 * time.Second}
+		}},
+		{"commits from outside", "not_a_member", "its own group.id", func(a *application) {
+			a.event(facts.Event{Kind: facts.Refused, Request: "OffsetCommit", Error: "UNKNOWN_MEMBER_ID", NotAMember: true})
+			a.Events[len(a.Events)-1].Count, a.LastCommit = 3, a.Now
 		}},
 		{"a consumer that hangs", "stuck", "has not moved for 12 minutes", func(a *application) { a.run(12*time.Minute, a.idle) }},
 		{"an open transaction", "open_transaction", "[txn describe import]", func(a *application) {
@@ -184,7 +266,7 @@ func TestTroubledGroups(t *testing.T) {
 			a.Topics[0].Partitions = []facts.Partition{{RecordRate: 9, End: 600}, {Partition: 1, RecordRate: 1}}
 			reads(a, 50)
 		}},
-		{"catching up", "(catching_up)", "caught up in 7 minutes", func(a *application) {
+		{"catching up", "(catching_up)", "caught up in 4 minutes", func(a *application) {
 			a.write(6000)
 			reads(a, 200)
 		}},
@@ -270,16 +352,16 @@ func TestTroubledGroups(t *testing.T) {
 			a.Partitions[1].Committed = facts.Unknown
 			a.run(3*time.Minute, func() { a.readIn(0, 100) })
 		}},
-		{"a start at the end", "started_at_end", "auto.offset.reset", func(a *application) {
+		{"a start at the end", "(started_at_end)", "auto.offset.reset", func(a *application) {
 			a.forgetOffsets()
 			a.fetches(facts.Position{First: 600, Offset: 600}, facts.Position{Partition: 1, First: 600, Offset: 600})
 		}},
-		{"too many members", "idle_members", "none to three", func(a *application) {
+		{"too many members", "(idle_members)", "none to three", func(a *application) {
 			a.join("two")
 			a.join("three")
 			a.run(3*time.Minute, a.keepUp)
 		}},
-		{"two applications", "mixed_subscriptions", "mailer to mails", func(a *application) { a.join("mailer", "mails") }},
+		{"two applications", "(mixed_subscriptions)", "mailer to mails", func(a *application) { a.join("mailer", "mails") }},
 		{"another assignor", "refused", "partition.assignment.strategy", func(a *application) {
 			a.event(facts.Event{Kind: facts.Refused, Request: "JoinGroup", Error: "INCONSISTENT_GROUP_PROTOCOL"})
 		}},
@@ -303,11 +385,11 @@ func TestTroubledGroups(t *testing.T) {
 		{"skipped records", "records_missed", "skipped 90 records", func(a *application) {
 			a.Topics[0].Events = []facts.Event{{Time: a.Now, Kind: facts.OffsetsSkipped, Client: facts.Client{ID: "one"}, Offsets: facts.Offsets{From: 10, To: 100}}}
 		}},
-		{"a reset", "offsets_reset", "operator set it back", func(a *application) {
+		{"a reset", "(offsets_reset)", "operator set it back", func(a *application) {
 			a.event(facts.Event{Kind: facts.OffsetsReset, Client: facts.Client{ID: "operator"}, Offsets: facts.Offsets{Topic: "orders", From: 580}})
 			a.Partitions[0].Committed = 0
 		}},
-		{"expired offsets", "offsets_expired", "was at offset 580", func(a *application) {
+		{"expired offsets", "offsets_expired (no_commits)", "was at offset 580", func(a *application) {
 			a.event(facts.Event{Kind: facts.OffsetsExpired, Offsets: facts.Offsets{Topic: "orders", From: 580, To: -1}})
 			a.forgetOffsets()
 		}},
@@ -368,7 +450,7 @@ func TestCoordinatorOfAGroupWithoutCommits(t *testing.T) {
 func TestShareGroups(t *testing.T) {
 	// The first record waits for its retry, so the start offset stands.
 	finishes := func(a *application, records int64) {
-		a.run(3*time.Minute, func() {
+		a.run(6*time.Minute, func() {
 			a.write(100)
 			a.Partitions[0].Done += records
 			a.Partitions[1].Done += records
@@ -385,7 +467,7 @@ func TestShareGroups(t *testing.T) {
 			a.Topics[0].Partitions = []facts.Partition{{RecordRate: 9, End: 600}, {Partition: 1, RecordRate: 1}}
 			finishes(a, 50)
 		}},
-		{"catching up", "(catching_up)", "caught up in 7 minutes", func(a *application) {
+		{"catching up", "(catching_up)", "caught up in 4 minutes", func(a *application) {
 			a.write(6000)
 			finishes(a, 200)
 		}},
@@ -402,4 +484,17 @@ func TestShareGroups(t *testing.T) {
 			expect(t, a.diagnose(), c.codes, c.text)
 		})
 	}
+}
+
+func TestPartitionWithoutMember(t *testing.T) {
+	g := Group{Now: begin, Stable: true, Members: []Member{{ID: "one"}}}
+	g.Since = begin.Add(-time.Hour)
+	g.Partitions = []Partition{
+		{GroupOffsets: facts.GroupOffsets{Topic: "former", Start: 50, End: 90}},
+		{GroupOffsets: facts.GroupOffsets{Topic: "orders", Committed: 9, End: 9}, Owner: &g.Members[0]},
+		{GroupOffsets: facts.GroupOffsets{Topic: "orders", Partition: 1, Committed: facts.Unknown, End: 7}, Unread: begin.Add(-2 * time.Minute)},
+	}
+	expect(t, OfGroup(g), "unassigned", "Partition 1 of orders has 7 unread records, but no member.")
+	g.Events = []facts.Event{{Time: begin, Kind: facts.MemberJoined}}
+	expect(t, OfGroup(g), "(unassigned)", "")
 }

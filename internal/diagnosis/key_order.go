@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"ottla/internal/facts"
 )
@@ -13,7 +14,7 @@ func (g *Group) keyOrder(r *Result) {
 	for _, o := range slices.SortedStableFunc(slices.Values(g.KeyOrders), func(a, b facts.KeyOrder) int { return cmp.Compare(b.Waiting, a.Waiting) }) {
 		p := Partition{GroupOffsets: facts.GroupOffsets{Topic: o.Topic, Partition: o.Partition}}
 		for _, b := range o.Blockers {
-			if failing(b) || millis(b.AgeMs) >= settled { // a first delivery may be a long task
+			if b.Deliveries >= 3 || millis(b.AgeMs) >= settled {
 				r.addOrNote(failing(b), g.stuckKey(p, b))
 			}
 		}
@@ -23,16 +24,16 @@ func (g *Group) keyOrder(r *Result) {
 	}
 }
 
-// failing is false for a record that is merely retried once.
+// failing is false for a long task, and for retries that may still succeed.
 func failing(b facts.Blocker) bool {
-	return b.Deliveries >= 3 || millis(b.AgeMs) >= settled && (b.Deliveries > 1 || b.State != "acquired")
+	return millis(b.AgeMs) >= settled && (b.Deliveries >= 3 || b.State == "archiving")
 }
 
 func (g *Group) stuckKey(p Partition, b facts.Blocker) Diagnosis {
 	d := Diagnosis{
 		Code: KeyStuck, Command: showRecord(p, b.Offset),
 		Message: fmt.Sprintf("Offset %d in partition %s holds back %s of %s.", b.Offset, p, count(b.Behind, "later record"), keyOf(b)),
-		Remedy:  "The workers probably fail on that record. Make them handle or reject it. Otherwise its key goes on when the record reaches share.delivery.count.limit.",
+		Remedy:  "The workers' logs say whether the cause is that record, or something that all records need. Its key goes on at share.delivery.count.limit.",
 	}
 	switch holder := slices.IndexFunc(g.Members, func(m Member) bool { return m.ID == b.Member }); {
 	case b.State == "archiving":
@@ -47,8 +48,19 @@ func (g *Group) stuckKey(p Partition, b facts.Blocker) Diagnosis {
 		d.Remedy = "If the work should not take so long, read that worker's log."
 	default:
 		d.Message += fmt.Sprintf(" It has been delivered %s.", count(int(b.Deliveries), "time"))
+		if b.Deliveries >= 3 && g.finishesOthers(p, b) {
+			d.Remedy = "The workers finish other records, so they probably fail on this one. Make them handle or reject it. Otherwise its key goes on at share.delivery.count.limit."
+		}
 	}
 	return d
+}
+
+// finishesOthers reports whether the group has finished all records but those of the blocker's key, or some during its retries.
+func (g *Group) finishesOthers(of Partition, b facts.Blocker) bool {
+	return slices.ContainsFunc(g.Partitions, func(p Partition) bool {
+		moves := g.Now.Sub(time.Unix(g.progress(p).MovedAt, 0))+facts.LagInterval < millis(b.AgeMs)/2
+		return p.Compare(of.GroupOffsets) == 0 && p.Done > 0 && (moves || p.Lag() == b.Behind+1)
+	})
 }
 
 func keyLimit(p Partition, o facts.KeyOrder) Diagnosis {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"ottla/internal/facts"
 )
@@ -21,9 +22,9 @@ func TestKeyOrder(t *testing.T) {
 		{"one retry", facts.Blocker{State: "available", Deliveries: 2, AgeMs: 3000}, false, "[] []", ""},
 		{"a long task", facts.Blocker{State: "acquired", Member: "m", Deliveries: 1, AgeMs: 180_000}, false, "[] [key_stuck]", "billing-2 has been working on it for 3 minutes"},
 		{"a backlog of few keys", facts.Blocker{State: "acquired", Deliveries: 1}, true, "[] [key_limit]", "limit of 20000 unfinished records"},
-		{"a record that keeps failing", facts.Blocker{State: "available", Deliveries: 3, Key: new("acct-7")}, false, "[key_stuck] []",
+		{"a record that keeps failing", facts.Blocker{State: "available", Deliveries: 3, AgeMs: 90_000, Key: new("acct-7")}, false, "[key_stuck] []",
 			`Offset 17 in partition 2 of jobs holds back 40 later records of the key "acct-7". It has been delivered 3 times.`},
-		{"a long backoff", facts.Blocker{State: "available", Deliveries: 1, AgeMs: 90_000}, false, "[key_stuck] []", "40 later records of its key"},
+		{"a long backoff", facts.Blocker{State: "available", Deliveries: 1, AgeMs: 90_000}, false, "[] [key_stuck]", "40 later records of its key"},
 		{"a dead letter", facts.Blocker{State: "archiving", Deliveries: 1, AgeMs: 90_000}, true, "[key_stuck key_limit] []", "dead letter is not written"},
 	} {
 		c.blocker.Offset, c.blocker.Behind = 17, 40
@@ -44,4 +45,18 @@ func TestKeyOrder(t *testing.T) {
 			t.Errorf("%s: %+v, want %s and %q", c.name, r, c.want, c.says)
 		}
 	}
+}
+
+func TestRecordIsBlamedOnlyWithEvidence(t *testing.T) {
+	g := Group{
+		Share: true, Now: begin, Partitions: []Partition{{GroupOffsets: facts.GroupOffsets{Topic: "jobs", Committed: 17, End: 117}}},
+		KeyOrders: []facts.KeyOrder{{Topic: "jobs", Blockers: []facts.Blocker{{Offset: 17, Behind: 9, State: "available", Deliveries: 3, AgeMs: 90_000}}}},
+	}
+	expect(t, OfGroup(g), "key_stuck", "something that all records need")
+	g.Partitions[0].Done = 90
+	expect(t, OfGroup(g), "key_stuck", "handle or reject it")
+	g.Events = []facts.Event{{Kind: facts.LocksExpired, First: begin, Time: begin, Records: 12}}
+	expect(t, OfGroup(g), "key_stuck (locks_expired)", "even if the work has succeeded. []")
+	g.Events[0].First = begin.Add(-90 * time.Second)
+	expect(t, OfGroup(g), "locks_expired", "The locks of 12 records")
 }

@@ -65,7 +65,15 @@ func (t *Topic) writersByLibrary() (writers []string) {
 	return writers
 }
 
+// mixedPartitioners has no evidence for a while after partitions were added. Producers notice them within five
+// minutes, and Keys reaches back as far.
 func (t *Topic) mixedPartitioners(r *Result) {
+	if added := eventsAfter(t.Events, t.Now.Add(-2*recent), facts.PartitionsAdded); len(added) > 0 {
+		e := added[len(added)-1]
+		r.note(Diagnosis{Code: PartitionsAdded, Message: fmt.Sprintf(
+			"Client %s added partitions %s ago. That moves most keys to another partition, so their new records may be read before their old ones.", who(e.Client), span(t.Now.Sub(e.Time)))})
+		return
+	}
 	home, split := map[string]int32{}, map[string]bool{}
 	for _, partition := range slices.Sorted(maps.Keys(t.Keys)) {
 		for _, key := range t.Keys[partition] {
@@ -79,7 +87,7 @@ func (t *Topic) mixedPartitioners(r *Result) {
 		r.add(Diagnosis{
 			Code:    MixedPartitioners,
 			Message: fmt.Sprintf("Of %s, %d went to more than one partition, probably because %s hash keys differently.", count(len(home), "recent key"), len(split), list(writers)),
-			Remedy:  "The records of such a key have no order. Give all producers one partitioner: with partitioner=murmur2_random, librdkafka hashes as Java does.",
+			Remedy:  "The records of such a key have no order. Unless they choose the partitions themselves, give all producers one partitioner: with partitioner=murmur2_random, librdkafka hashes as Java does.",
 		})
 	}
 }

@@ -15,13 +15,13 @@ const nearLimit = 0.8
 // retentionNear warns before retention deletes unread records. A group that starts at the beginning of a log is
 // always near retention. So a group that is running gets the warning only if it is known not to gain ground.
 func (g *Group) retentionNear(r *Result) {
-	troubled := r.Has(Stuck, FallingBehind, SlowPoll, Rebalancing, OpenTransaction, RecordsMissed) || gainsNothing(g.Lag.Lag)
+	troubled := r.mentions(Stuck, FallingBehind) || r.Has(SlowPoll, Rebalancing, RebalanceWaits, OpenTransaction, RecordsMissed, Unassigned) || gainsNothing(g.Lag.Lag)
 	near := filter(g.Partitions, func(p Partition) bool {
 		byTime, bySize := g.retentionUsed(p)
 		h := g.progress(p)
 		stopped := len(g.Members) == 0 && g.Now.Sub(time.Unix(h.MovedAt, 0)) > min(max(settled, 2*h.MovePause), time.Hour)
 		stalled := g.Share && p.Owner != nil && h.Waited >= patience(h, work{}) // for other groups, Stuck says so
-		return max(byTime, bySize) >= nearLimit && (stopped || stalled || troubled)
+		return max(byTime, bySize) >= nearLimit && (stopped || stalled || troubled && g.reads(p.Topic))
 	})
 	if len(near) == 0 {
 		return
@@ -41,6 +41,11 @@ func (g *Group) retentionNear(r *Result) {
 	}
 	r.add(Diagnosis{Code: RetentionNear, Message: message + likewise(len(near)-1) + ".",
 		Remedy: "Raise " + key + " until the group has caught up. Delete the group if it is no longer used."})
+}
+
+// reads is false for a topic that the running members no longer read, although the group still has offsets there.
+func (g *Group) reads(topic string) bool {
+	return !g.Stable || slices.ContainsFunc(g.Partitions, func(p Partition) bool { return p.Topic == topic && p.Owner != nil }) || len(g.Members) == 0 || g.Share
 }
 
 // retentionUsed returns the parts of retention.ms and retention.bytes that the unread records have used up.
@@ -88,7 +93,7 @@ func (g *Group) missedRecords(r *Result) {
 			e := skips[len(skips)-1]
 			r.add(Diagnosis{Code: RecordsMissed, Remedy: remedy, Message: fmt.Sprintf("Client %s skipped %s of partition %s %s ago, from offset %d to %d, because its next record was deleted%s.",
 				who(e.Client), count(e.Offsets.To-e.Offsets.From, "record"), p, span(g.Now.Sub(e.Time)), e.Offsets.From, e.Offsets.To, t.deletedBy(p.Partition, e.Offsets.From))})
-		} else if p.Committed != facts.Unknown && p.Committed+1 < p.Start && !g.Streams { // one offset may be a marker, and Streams deletes what it has read
+		} else if p.Committed != facts.Unknown && p.Committed+1 < p.Start && !g.Streams && g.reads(p.Topic) { // one offset may be a marker, and Streams deletes what it has read
 			lost = append(lost, p)
 		}
 	}
@@ -118,7 +123,7 @@ func (t *Topic) deletedBy(partition int32, offset int64) string {
 // movedOffsets explains why a group reads records again, until it is back where it was.
 func (g *Group) movedOffsets(r *Result) {
 	for _, e := range slices.Backward(g.Events) {
-		if e.Kind != facts.OffsetsReset && e.Kind != facts.OffsetsExpired || r.Has(OffsetsReset, OffsetsExpired) {
+		if e.Kind != facts.OffsetsReset && e.Kind != facts.OffsetsExpired || r.mentions(OffsetsReset, OffsetsExpired) {
 			continue
 		}
 		o, ago := e.Offsets, g.Now.Sub(e.Time)
@@ -126,7 +131,7 @@ func (g *Group) movedOffsets(r *Result) {
 		repeating := i >= 0 && g.Partitions[i].Committed < o.From
 		switch {
 		case e.Kind == facts.OffsetsReset && o.To < o.From && repeating:
-			r.add(Diagnosis{Code: OffsetsReset, Message: fmt.Sprintf("The group gets records again, because %s set it back %s ago, in partition %d of %s from offset %d to %d.",
+			r.note(Diagnosis{Code: OffsetsReset, Message: fmt.Sprintf("The group gets records again, because %s set it back %s ago, in partition %d of %s from offset %d to %d.",
 				who(e.Client), span(ago), o.Partition, o.Topic, o.From, o.To)})
 		case e.Kind == facts.OffsetsExpired && (repeating || len(g.Partitions) == 0 || i >= 0 && ago < time.Hour):
 			r.add(Diagnosis{

@@ -22,14 +22,22 @@ func (g *Group) blocker(p Partition) (OpenTxn, bool) {
 	return txn, p.Next() <= txn.First && (p.Finished || p.Next() >= txn.First-1)
 }
 
+// openTransactions allows for producers that commit only at their checkpoints.
 func (g *Group) openTransactions(r *Result) {
 	for _, p := range g.Partitions {
-		if txn, waits := g.blocker(p); waits {
-			if waited := g.progress(p).Waited; txn.Started.IsZero() && waited >= settled { // the user may not describe the transaction
-				txn.Started = g.Now.Add(-waited)
-			}
-			r.openTransaction(g.Now, p.Topic, p.Partition, txn)
+		txn, waits := g.blocker(p)
+		if !waits {
+			continue
 		}
+		h := g.progress(p)
+		if txn.Started.IsZero() && h.Waited >= settled { // the user may not describe the transaction
+			txn.Started = g.Now.Add(-h.Waited)
+		}
+		overdue := txn.isOverdue(g.Now)
+		if _, watched := g.Lag.Find(p.GroupOffsets); watched && p.Owner != nil {
+			overdue = h.Waited >= max(recent, patience(h, work{}))
+		}
+		r.openTransaction(g.Now, p.Topic, p.Partition, txn, overdue)
 	}
 }
 
@@ -70,8 +78,12 @@ func patience(h facts.Progress, w work) time.Duration {
 }
 
 func (g *Group) stuck(r *Result, lag trend) {
+	if found := g.stuckWithoutMember(r); found {
+		return
+	}
 	var standing []Partition
 	members := g.workOfMembers()
+	restarted := len(eventsAfter(g.Events, g.Now.Add(-2*settled), departures...)) > 0 // a new member fetches from the committed offset
 	for _, p := range g.Partitions {
 		if _, blocked := g.blocker(p); blocked || p.Owner == nil || p.Finished || p.End <= p.Next() {
 			continue
@@ -84,12 +96,8 @@ func (g *Group) stuck(r *Result, lag trend) {
 		// Consumers with one client id and address look like one that repeats a fetch. But they do not keep doing so.
 		repeats := at.Repeats >= 5 && at.Repeated >= p.Next() && g.Now.Sub(at.LastRepeat) < min(settled, h.Waited/2)
 		switch {
-		case repeats && h.Waited > h.UsualWait && !r.Has(SlowPoll):
-			r.add(Diagnosis{
-				Code: Stuck, Command: showRecord(p, at.Repeated),
-				Message: fmt.Sprintf("Partition %s has not moved for %s, although %s keeps fetching offset %d.", p, g.stood(p, h.Waited), who(p.Owner.Client), at.Repeated),
-				Remedy:  "The consumer probably fails on that record. Make it handle or skip the record.",
-			})
+		case repeats && h.Waited > h.UsualWait && !restarted:
+			g.repeating(r, p, at.Repeated, h.Waited)
 		case p.Committed == facts.Unknown:
 			if members[p.Owner] == (work{keepsUp: true}) && g.progress(p).Waited >= rareCommits {
 				standing = append(standing, p)
@@ -105,26 +113,57 @@ func (g *Group) stuck(r *Result, lag trend) {
 	}
 }
 
+// repeating is a note at first, because healthy consumers retry too. It blames the record only if the group succeeds
+// with other records of the topic meanwhile.
+func (g *Group) repeating(r *Result, p Partition, offset int64, waited time.Duration) {
+	d := Diagnosis{
+		Code: Stuck, Command: showRecord(p, offset),
+		Message: fmt.Sprintf("Partition %s has not moved for %s, although %s keeps fetching offset %d.", p, g.stood(p, waited), who(p.Owner.Client), offset),
+		Remedy:  "The consumer retries. Its log says whether the cause is that record, or something that all records need, such as a database.",
+	}
+	othersMove := slices.ContainsFunc(g.Partitions, func(other Partition) bool {
+		return other.Topic == p.Topic && other.Owner == p.Owner && g.Now.Sub(time.Unix(g.progress(other).MovedAt, 0)) < min(settled, waited/2)
+	})
+	if othersMove && waited >= settled {
+		d.Remedy = "The consumer goes on in other partitions, so it probably fails on that record. Make it handle or skip the record."
+	}
+	r.addOrNote(waited >= 2*settled || othersMove && waited >= settled, d)
+}
+
+// mayStand is how long a partition may stand on purpose. Its owner may have paused it, commit it after a
+// number of records, or work for max.poll.interval.ms. One that hangs leaves the group after that time.
+func (g *Group) mayStand(p Partition) time.Duration {
+	limit := 10 * time.Minute
+	for _, e := range g.Events {
+		if e.Member == p.Owner.ID {
+			limit = max(limit, min(millis(e.PollIntervalMs), 2*time.Hour))
+		}
+	}
+	return limit
+}
+
 // standing describes the partition that has stood for longest.
 func (g *Group) standing(r *Result, standing []Partition) {
+	overdue := filter(standing, func(p Partition) bool { return g.progress(p).Waited >= g.mayStand(p) })
+	if len(overdue) > 0 {
+		standing = overdue
+	}
 	p := slices.MaxFunc(standing, func(a, b Partition) int { return cmp.Compare(g.progress(a).Waited, g.progress(b).Waited) })
 	d := Diagnosis{
 		Code: Stuck, Command: showRecord(p, p.Next()),
 		Message: fmt.Sprintf("Partition %s has not moved for %s, although %s has %s to commit there%s.",
 			p, g.stood(p, g.progress(p).Waited), who(p.Owner.Client), count(p.End-p.Next(), "record"), likewise(len(standing)-1)),
-		Remedy: "The consumer probably hangs, fails on the next record, or has stopped committing. Read its log.",
+		Remedy: "The consumer is busy, hangs, or has stopped committing. Read its log.",
 	}
 	r.denials(g.Now, filter(g.Denials, func(e facts.Event) bool { return sameProgram(e.Client, p.Owner.Client) }), "Topic", p.Topic)
-	switch {
-	case r.Has(Denied):
-		d.Remedy, d.Command = "The consumer probably waits for the right that it lacks.", nil
-	case r.Has(SlowPoll, Rebalancing):
-		d.Remedy = "The rebalances probably keep the consumer from committing."
+	switch _, at, known := g.reader(p); {
+	case known && g.Now.Sub(at.LastSeen) > settled:
+		d.Remedy = "The consumer has stopped fetching there. It has paused the partition, is busy, hangs, or cannot deserialize a record. Read its log."
 	case p.Lag() == 1:
-		d.Remedy = "The consumer probably fails on that record, or commits the offset of its last record instead of the next offset."
+		d.Remedy = "The consumer probably commits the offset of its last record instead of the next offset, or has not finished that record."
 	}
 	d.Remedy = cmp.Or(g.quotaRemedy(p), d.Remedy)
-	r.add(d)
+	r.addOrNote(len(overdue) > 0, d)
 }
 
 // quotaRemedy is empty unless a quota holds up the owner of a partition.
@@ -166,13 +205,13 @@ func showRecord(p Partition, offset int64) []string {
 	return command("consume", p.Topic, "-p", strconv.Itoa(int(p.Partition)), "-o", strconv.FormatInt(offset, 10), "-n", "1")
 }
 
-// pace says whether the group falls behind or catches up, unless part of it stands still.
+// pace says whether the group falls behind or catches up.
 func (g *Group) pace(r *Result, t trend) {
 	behind := filter(g.Partitions, func(p Partition) bool {
 		_, blocked := g.blocker(p)
 		return p.hasUnread() && !blocked && (p.Owner != nil || len(g.Members) == 0) && !g.progress(p).KeptUp
 	})
-	if len(behind) == 0 || t.span == 0 || r.Has(Stuck, OpenTransaction) {
+	if len(behind) == 0 || t.span == 0 {
 		return
 	}
 	lag := g.notBegun()
@@ -192,19 +231,28 @@ func (g *Group) pace(r *Result, t trend) {
 	case g.quotaRemedy(worst) != "":
 		d.Remedy = g.quotaRemedy(worst)
 	case share > 0 && hot == worst.Partition && !g.Share:
-		r.add(topic.hotPartition(hot, share))
-	case r.Has(SlowPoll, Rebalancing):
+		r.addOrNote(g.keepsGrowing(t), topic.hotPartition(hot, share))
 	case len(g.Members) < len(g.Partitions) || g.Share:
 		d.Remedy = "Make the consumers faster, or start more of them."
 	default:
 		d.Remedy = "Make the consumers faster, or add partitions and consumers."
 	}
-	r.add(d)
+	r.addOrNote(g.keepsGrowing(t), d)
 }
 
-// isCommitOverdue looks at a partition without a commit. The coordinator knows neither the age of its records nor where the
-// members have started. So it counts only the records that came while it watched, and a single offset may be a marker.
+// keepsGrowing reports whether the lag has grown for longer than a short peak lasts.
+func (g *Group) keepsGrowing(t trend) bool {
+	slow := steadyChange(atCommits(g.Lag.Lag, time.Minute))
+	return t.growth > 0 && (t.span >= recent-facts.LagInterval || slow.growth > 0 && slow.span >= recent)
+}
+
+// isCommitOverdue looks at a partition without a commit. A consumer that keeps fetching new records may store its offsets
+// itself, or need none. If the age of the records is unknown, only those count that came while the coordinator watched,
+// and a single offset may be a marker.
 func (g *Group) isCommitOverdue(p Partition) bool {
+	if _, at, known := g.reader(p); known && g.Now.Sub(at.LastSeen) < recent && (at.Offset > at.First || at.Offset >= p.End) {
+		return false
+	}
 	if !p.Unread.IsZero() {
 		return min(g.Lag.Active, g.Now.Sub(p.Unread)) >= rareCommits
 	}
@@ -233,13 +281,12 @@ func (g *Group) noCommits(r *Result) {
 	switch {
 	case records == 0:
 	case skipped == records:
-		r.add(Diagnosis{
+		r.note(Diagnosis{
 			Code: StartedAtEnd, Command: command("group reset-offsets", g.Name, "--topic", g.Partitions[0].Topic, "--to-earliest"),
 			Message: fmt.Sprintf("The group has started at the end and does not get the %s before it, probably because auto.offset.reset is latest.", count(skipped, "record")),
 			Remedy:  "To read them, set auto.offset.reset=earliest, or stop the members and reset the offsets.",
 		})
-	case !overdue && r.Has(Refused, OffsetsExpired): // these causes have no alert, so they must not hide the symptom for long
-	case !r.Has(Stuck, SlowPoll, Rebalancing):
+	default:
 		r.addOrNote(overdue, Diagnosis{
 			Code:    NoCommits,
 			Message: fmt.Sprintf("The group has not committed an offset, so its lag is unknown and may be up to %s.", count(records, "record")),

@@ -45,8 +45,16 @@ func successiveStays(events []facts.Event, counts func(facts.Client) bool) (stay
 	return stays
 }
 
-func (g *Group) rebalances(r *Result) {
-	since := g.Now.Add(-time.Hour)
+// isHeldUp reports whether the group's work suffers. Until then, members may come and go on purpose.
+func (g *Group) isHeldUp(lag trend) bool {
+	return g.keepsGrowing(lag) || slices.ContainsFunc(g.Partitions, func(p Partition) bool {
+		h := g.progress(p)
+		return p.hasUnread() && (p.Owner != nil || !g.Stable) && h.Waited >= max(settled, 2*h.UsualWait)
+	})
+}
+
+func (g *Group) rebalances(r *Result, lag trend) {
+	since, heldUp := g.Now.Add(-time.Hour), !g.Share && g.isHeldUp(lag) // the members of a share group do not wait for each other
 	var judged []facts.Client
 	for _, e := range slices.Backward(eventsAfter(g.Events, since, departures...)) {
 		same := func(c facts.Client) bool { return sameProgram(c, e.Client) }
@@ -56,10 +64,10 @@ func (g *Group) rebalances(r *Result) {
 		judged = append(judged, e.Client)
 		stays := filter(successiveStays(g.Events, same), func(s stay) bool { return s.end.Time.After(since) })
 		if found := g.slowPoll(r, e, stays); !found {
-			g.comesAndGoes(r, stays)
+			g.comesAndGoes(r, stays, heldUp)
 		}
 	}
-	g.rejoins(r)
+	g.rejoins(r, heldUp)
 }
 
 const pollSooner = "Process fewer records between two polls, or raise max.poll.interval.ms."
@@ -92,7 +100,7 @@ func (g *Group) keepsLeaving(stays []stay) string {
 }
 
 // comesAndGoes looks at the stays of one client.
-func (g *Group) comesAndGoes(r *Result, stays []stay) {
+func (g *Group) comesAndGoes(r *Result, stays []stay, heldUp bool) {
 	if len(stays) < 3 {
 		return
 	}
@@ -102,21 +110,22 @@ func (g *Group) comesAndGoes(r *Result, stays []stay) {
 	}
 	short := filter(stays, func(s stay) bool { return s.length() < recent })
 	othersStayed := len(g.Members) > len(eventsAfter(g.Events, last.Time.Add(-1), facts.MemberJoined))
+	incessant := len(filter(stays, func(s stay) bool { return g.Now.Sub(s.end.Time) < 2*settled })) >= 10
 	switch {
 	case len(short) < 3 && len(stays) < 5: // a few deployments
-	case last.Kind == facts.MemberTimedOut:
-		r.add(Diagnosis{Code: Rebalancing, Message: often + ", the last time because its heartbeats had stopped.",
-			Remedy: "It probably crashes, or pauses for longer than session.timeout.ms. Read its log."})
-	case last.Kind == facts.MemberRemoved:
+	case last.Kind == facts.MemberTimedOut: // Kafka Streams and many jobs end without leaving
+		r.addOrNote(heldUp || othersStayed && !g.Streams, Diagnosis{Code: Rebalancing, Message: often + ", the last time because its heartbeats had stopped.",
+			Remedy: "It probably crashes, ends without closing its consumer, or pauses for longer than session.timeout.ms. Read its log."})
+	case last.Kind == facts.MemberRemoved && strings.Contains(last.Detail, "max.poll.interval.ms"):
 		r.add(Diagnosis{Code: Rebalancing, Message: fmt.Sprintf("%s (%s).", often, last.Detail), Remedy: pollSooner})
 	case othersStayed: // a job that comes and goes alone disturbs nobody
-		r.add(Diagnosis{Code: Rebalancing, Message: often + quoteReason(last) + ".",
-			Remedy: "It probably restarts, creates a consumer for each task, or exceeds max.poll.interval.ms. Read its log."})
+		r.addOrNote(heldUp || incessant, Diagnosis{Code: Rebalancing, Message: often + quoteReason(last) + ".",
+			Remedy: "Unless it is scaled on purpose, it probably restarts, creates a consumer for each task, or exceeds max.poll.interval.ms. Read its log."})
 	}
 }
 
 // rejoins finds rebalances among the same members. While members come or go, cooperative members rejoin as a matter of course.
-func (g *Group) rejoins(r *Result) {
+func (g *Group) rejoins(r *Result, heldUp bool) {
 	since := g.Now.Add(-recent)
 	for _, e := range eventsAfter(g.Events, since, append([]facts.Kind{facts.MemberJoined}, departures...)...) {
 		since = e.Time
@@ -126,8 +135,27 @@ func (g *Group) rejoins(r *Result) {
 		return
 	}
 	last := rejoins[len(rejoins)-1]
-	r.add(Diagnosis{Code: Rebalancing, Remedy: "Check whether that member keeps changing its subscription.", Message: fmt.Sprintf(
+	r.addOrNote(heldUp, Diagnosis{Code: Rebalancing, Remedy: "Check whether that member keeps changing its subscription.", Message: fmt.Sprintf(
 		"The same members have rebalanced %d times in %s, the last time at the request of %s%s.", len(rejoins), span(g.Now.Sub(since)), who(last.Client), quoteReason(last))})
+}
+
+// rebalanceWaits is a note at first, because each member that ends without leaving causes such a wait.
+func (g *Group) rebalanceWaits(r *Result) {
+	const missedHeartbeats = 15 * time.Second
+	m := g.Awaited
+	if m == nil || m.Waited < 10*time.Second {
+		return
+	}
+	d := Diagnosis{Code: RebalanceWaits, Message: fmt.Sprintf("The rebalance has waited %s for %s", span(m.Waited), who(m.Client))}
+	dead := m.Silent >= missedHeartbeats
+	if dead {
+		d.Message += fmt.Sprintf(", which is probably dead: it has sent no heartbeat for %s. Its session ends in %s.", span(m.Silent), span(m.Session-m.Silent))
+		d.Remedy = "Close consumers before their process ends, lower session.timeout.ms, or let a restarted member take its old place with group.instance.id."
+	} else {
+		d.Message += ", which sends heartbeats, but has not polled since."
+		d.Remedy = "It is probably busy or hangs. The rebalance goes on with its next poll, or after max.poll.interval.ms."
+	}
+	r.addOrNote(dead && min(m.Waited, m.Silent) >= settled || m.Waited >= recent, d)
 }
 
 func quoteReason(e facts.Event) string {

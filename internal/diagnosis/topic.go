@@ -34,17 +34,19 @@ func OfTopic(t Topic) (r Result) {
 	}
 	t.similarTopics(&r)
 	for _, partition := range slices.Sorted(maps.Keys(t.Open)) {
-		r.openTransaction(t.Now, t.Name, partition, t.Open[partition])
+		r.openTransaction(t.Now, t.Name, partition, t.Open[partition], t.Open[partition].isOverdue(t.Now))
 	}
 	t.oldTimestamps(&r)
-	t.retentionWaits(&r)
+	if found := t.futureTimestamps(&r); !found {
+		t.retentionWaits(&r)
+	}
 	t.compactionWaits(&r)
 	t.producerChurn(&r)
 	t.mixedPartitioners(&r)
 	if hot, share := t.hottest(); share > 0 {
 		r.note(t.hotPartition(hot, share))
 	}
-	return r
+	return r.explained()
 }
 
 func (t *Topic) active(clients []facts.TopicClient) []facts.TopicClient {
@@ -102,7 +104,17 @@ func IsSimilar(a, b string) bool {
 	return (swapped || max(len(a), len(b)) == 1) && !strings.ContainsAny(a+b, "0123456789")
 }
 
+// SimilarNames returns the names that IsSimilar accepts, unless they are so many that they are a naming scheme.
+func SimilarNames(name string, all []string) []string {
+	const maxSimilar = 5
+	if names := filter(all, func(other string) bool { return IsSimilar(name, other) }); len(names) <= maxSimilar {
+		return names
+	}
+	return nil
+}
+
 // similarTopics finds a producer and a consumer that miss each other, because one of them has created a topic by mistake.
+// It is a note if the other topic has both, because then the two may be siblings.
 func (t *Topic) similarTopics(r *Result) {
 	for _, other := range t.Similar {
 		written, read := t, &other
@@ -111,19 +123,22 @@ func (t *Topic) similarTopics(r *Result) {
 		}
 		switch {
 		case len(written.autoCreations()) > 0 && written.unread() && len(t.active(read.Readers)) > 0:
-			r.add(misspelled(written, written, read))
+			r.addOrNote(len(t.active(read.Writers)) == 0, misspelled(written, written, read))
 		case len(read.autoCreations()) > 0 && read.awaitsFirstRecord() && len(t.active(written.Writers)) > 0:
-			r.add(misspelled(read, written, read))
+			r.addOrNote(len(t.active(written.Readers)) == 0, misspelled(read, written, read))
 		}
 	}
 }
 
 func misspelled(created, written, read *Topic) Diagnosis {
-	e := created.autoCreations()[0]
+	e, verdict := created.autoCreations()[0], "A name is probably misspelled"
+	if len(read.active(read.Writers))+len(written.active(written.Readers)) > 0 {
+		verdict = "Two topics have similar names"
+	}
 	return Diagnosis{
 		Code: SimilarTopic,
-		Message: fmt.Sprintf("A name is probably misspelled: %s writes to %s, but %s reads %s. The broker created %s automatically %s ago, when %s asked for it.",
-			who(written.Writers[0].Client), written.Name, who(read.Readers[0].Client), read.Name, created.Name, span(created.Now.Sub(e.Time)), who(facts.Client{ID: e.Client.ID})),
-		Remedy: "Correct the name. With auto.create.topics.enable=false on the brokers, such a client gets an error.",
+		Message: fmt.Sprintf("%s: %s writes to %s, but %s reads %s. The broker created %s automatically %s ago, when %s asked for it.",
+			verdict, who(written.Writers[0].Client), written.Name, who(read.Readers[0].Client), read.Name, created.Name, span(created.Now.Sub(e.Time)), who(facts.Client{ID: e.Client.ID})),
+		Remedy: "Unless that is intended, correct the name. With auto.create.topics.enable=false on the brokers, such a client gets an error.",
 	}
 }

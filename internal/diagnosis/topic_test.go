@@ -55,6 +55,19 @@ func TestTopics(t *testing.T) {
 			t.Partitions[0].Retention = &facts.Retention{Ms: 60_000, Deletions: []facts.Deletion{{At: begin.Add(time.Minute)}}}
 		}},
 		{"a timestamp in the future", "retention_waits", "in the future", func(t *Topic) { t.Partitions[0].Retention.Ms = 60_000 }},
+		{"a first record from the future", "retention_waits", "50 minutes in the future", func(t *Topic) {
+			t.Partitions[0].Oldest = begin.Add(50 * time.Minute)
+			t.Partitions[0].Retention = &facts.Retention{Ms: 60_000, Bytes: -1, Deletions: []facts.Deletion{{At: begin.Add(51 * time.Minute)}}}
+		}},
+		{"a clock that is a little ahead", "", "", func(t *Topic) { t.Partitions[0].Retention.Deletions[0].At = begin.Add(7*day + 10*time.Minute) }},
+		{"keys that have moved", "(partitions_added)", "", func(t *Topic) {
+			twoLibraries("ann")(t)
+			t.Events = []facts.Event{{Time: begin, Kind: facts.PartitionsAdded}}
+		}},
+		{"a sibling of a topic that is written and read", "(similar_topic)", "similar names", func(t *Topic) {
+			neighbour(facts.TopicAutoCreated)(t)
+			t.Similar[0].Writers = t.Writers
+		}},
 		{"a small retention", "retention_waits", "50 times", func(t *Topic) { t.Partitions[0].Retention.Bytes = 1000 }},
 		{"timestamps in seconds", "old_timestamps", "probably sends seconds", func(t *Topic) { t.Writers[0].Timestamp = time.UnixMilli(begin.Unix()) }},
 		{"a changelog", "(compaction_waits)", "open segment", func(t *Topic) { t.Partitions[0].Compaction = &facts.Compaction{Waits: facts.WaitsForSegment} }},

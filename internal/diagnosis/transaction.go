@@ -21,16 +21,19 @@ type OpenTxn struct {
 // brief is how long a transaction may be open without a mention.
 const brief = 5 * time.Second
 
-// openTransaction is a note at first, because some producers commit only at their checkpoints.
-func (r *Result) openTransaction(now time.Time, topic string, partition int32, txn OpenTxn) {
+// isOverdue is false at first, because some producers commit only at their checkpoints.
+func (txn OpenTxn) isOverdue(now time.Time) bool {
+	return !txn.LastWrite.IsZero() && now.Sub(cmp.Or(txn.Started, txn.LastWrite)) >= recent
+}
+
+func (r *Result) openTransaction(now time.Time, topic string, partition int32, txn OpenTxn, overdue bool) {
 	d := Diagnosis{Code: OpenTransaction, Message: fmt.Sprintf("Consumers with read_committed cannot read the last %s of partition %d of %s yet, because a transaction is open at offset %d.",
 		count(txn.End-txn.First, "record"), partition, topic, txn.First)}
 	if txn.LastWrite.IsZero() {
-		r.note(d)
+		r.addOrNote(overdue, d)
 		return
 	}
-	open := now.Sub(cmp.Or(txn.Started, txn.LastWrite))
-	if open < brief {
+	if now.Sub(cmp.Or(txn.Started, txn.LastWrite)) < brief && !overdue {
 		return
 	}
 	producer := "Its producer"
@@ -42,7 +45,7 @@ func (r *Result) openTransaction(now time.Time, topic string, partition int32, t
 	if txn.ID != "" {
 		d.Command = command("txn describe", txn.ID)
 	}
-	r.addOrNote(open >= recent, d)
+	r.addOrNote(overdue, d)
 }
 
 // Transaction has the facts about a transactional id.
@@ -65,9 +68,8 @@ func OfTransaction(t Transaction) (r Result) {
 			Message: fmt.Sprintf("The coordinator aborted a transaction %s ago, because it was open for longer than transaction.timeout.ms.", span(t.Now.Sub(timeouts[len(timeouts)-1].Time))),
 			Remedy:  "Unless the producer has crashed, make it commit more often, or raise that timeout.",
 		})
-	} else { // a timeout fences a producer too
-		t.fencing(&r)
 	}
+	t.fencing(&r)
 	for _, e := range eventsAfter(t.Events, t.Now.Add(-recent), facts.Refused) {
 		if !isFenced(e.Error) {
 			r.refusedEvent(t.Now, e)
@@ -80,7 +82,7 @@ func OfTransaction(t Transaction) (r Result) {
 			Remedy:  "If its producer has gone, end it with 'ottla txn abort'.",
 		})
 	}
-	return r
+	return r.explained()
 }
 
 func isFenced(code string) bool { return code == "PRODUCER_FENCED" || code == "INVALID_PRODUCER_EPOCH" }

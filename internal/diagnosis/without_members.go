@@ -18,11 +18,11 @@ func (g *Group) lastMove() time.Time {
 	return time.Unix(last, 0)
 }
 
-func (g *Group) stuckWithoutMember(r *Result) {
+func (g *Group) stuckWithoutMember(r *Result) (found bool) {
 	moved, stays := g.lastMove(), successiveStays(g.Events, func(facts.Client) bool { return true })
 	leading := g.longestKeptUp()
 	for _, p := range g.Partitions {
-		if _, blocked := g.blocker(p); blocked || !p.hasUnread() || p.Unread.IsZero() || r.Has(Stuck) {
+		if _, blocked := g.blocker(p); blocked || !p.hasUnread() || p.Unread.IsZero() {
 			continue
 		}
 		d := Diagnosis{Code: Stuck, Command: showRecord(p, p.Next())}
@@ -30,10 +30,10 @@ func (g *Group) stuckWithoutMember(r *Result) {
 		switch last, hung := g.leftHanging(p, moved); {
 		case hung:
 			d.Message = fmt.Sprintf("Partition %s had not moved for %s when %s left the group, %s ago.", p, span(g.progress(p).Waited), who(last.Client), span(g.Now.Sub(last.Time)))
-			d.Remedy = "The consumer probably hangs, and has left because of max.poll.interval.ms. Read its log, and restart it."
-		case g.keepsRestarting(futile) && !r.Has(SlowPoll):
+			d.Remedy = "The consumer probably hangs and has left because of max.poll.interval.ms, or it has died. Read its log, and restart it."
+		case g.keepsRestarting(futile):
 			d.Message = fmt.Sprintf("Partition %s has not moved, although members have joined and left %d times in %s.", p, len(futile), span(g.Now.Sub(futile[0].join.Time)))
-			d.Remedy = "The consumer probably crashes at each start, perhaps on the next record. Read its log."
+			d.Remedy = "The consumer probably fails at each start. Its log says whether the cause is a record, or something else that it needs."
 		case g.isLeftBehind(p, leading[p.Topic]):
 			d.Message = fmt.Sprintf("Partition %s does not move, although the group keeps up in other partitions of that topic.", p)
 			d.Remedy = "The group has no members, so the application assigns the partitions itself. Its reader of this partition has probably stopped."
@@ -41,7 +41,9 @@ func (g *Group) stuckWithoutMember(r *Result) {
 			continue
 		}
 		r.add(d)
+		return true
 	}
+	return false
 }
 
 func (g *Group) keepsRestarting(stays []stay) bool {
@@ -51,7 +53,7 @@ func (g *Group) keepsRestarting(stays []stay) bool {
 // restartsWithoutCommit gives only a note. Such a group has no partitions, so it may as well be a job whose topic is empty.
 func (g *Group) restartsWithoutCommit(r *Result) {
 	stays := successiveStays(g.Events, func(facts.Client) bool { return true })
-	if g.keepsRestarting(stays) && g.LastCommit.IsZero() && !r.Has(SlowPoll, Rebalancing, Refused, OffsetsExpired) {
+	if g.keepsRestarting(stays) && g.LastCommit.IsZero() {
 		r.note(Diagnosis{
 			Code:    NoCommits,
 			Message: fmt.Sprintf("The group has not committed an offset, although members have joined and left %d times in %s.", len(stays), span(g.Now.Sub(stays[0].join.Time))),

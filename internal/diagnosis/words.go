@@ -34,7 +34,8 @@ func span(d time.Duration) string {
 
 // duration converts seconds. It stops at 50 years, because a config may be far too large for a Duration.
 func duration(seconds float64) time.Duration {
-	return time.Duration(min(seconds, 50*365*24*3600) * float64(time.Second))
+	const longest = 50 * 365 * 24 * 3600
+	return time.Duration(max(-longest, min(seconds, longest)) * float64(time.Second))
 }
 
 func millis(ms int64) time.Duration { return duration(float64(ms) / 1000) }

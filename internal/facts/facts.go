@@ -20,6 +20,8 @@ type Query struct {
 	Denials bool `json:"denials,omitempty"`
 	// TotalLag asks for the lag of all groups together. It needs Describe on the cluster.
 	TotalLag bool `json:"total_lag,omitempty"`
+	// Troubles asks which groups have a diagnosis.
+	Troubles bool `json:"troubles,omitempty"`
 }
 
 // Report is the answer of one node, or the merged answers of several.
@@ -38,6 +40,8 @@ type Report struct {
 	Denials []Event      `json:"denials,omitempty"`
 	// TotalLags has a series for each node, over the groups that it coordinates.
 	TotalLags []LagSeries `json:"total_lags,omitempty"`
+	// Troubles has the codes of each group with a diagnosis, as in the metric ottla_group_diagnosis.
+	Troubles map[string][]string `json:"troubles,omitempty"`
 
 	// Truncated is true if a list of clients was too long, and lacks those with the lowest load.
 	Truncated bool `json:"truncated,omitempty"`
@@ -66,6 +70,17 @@ type Group struct {
 	// LastCommit is the time of the group's newest committed offset.
 	LastCommit time.Time   `json:"last_commit,omitzero"`
 	Lag        *LagHistory `json:"lag,omitempty"`
+	// Awaited is the most silent of the members for which a rebalance waits.
+	Awaited *AwaitedMember `json:"awaited,omitempty"`
+}
+
+// AwaitedMember is a member that has not done its part of a rebalance.
+type AwaitedMember struct {
+	Client Client `json:"client"`
+	// Waited is the age of the rebalance, Silent that of the member's last heartbeat, and Session its session timeout.
+	Waited  time.Duration `json:"waited_ns"`
+	Silent  time.Duration `json:"silent_ns"`
+	Session time.Duration `json:"session_ns"`
 }
 
 // Millis returns the time of a timestamp in ms. Clients choose timestamps, and JSON has no form for a year after 9999.

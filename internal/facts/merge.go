@@ -14,6 +14,7 @@ func (r *Report) Merge(other *Report) {
 	r.Topics = mergeMaps(r.Topics, other.Topics, mergeTopics)
 	r.Groups = mergeMaps(r.Groups, other.Groups, mergeGroups)
 	r.Transactions = mergeMaps(r.Transactions, other.Transactions, mergeEvents)
+	r.Troubles = mergeMaps(r.Troubles, other.Troubles, func(_, codes []string) []string { return codes })
 	r.TotalLags = append(r.TotalLags, other.TotalLags...)
 	r.Denials = mergeEvents(r.Denials, other.Denials)
 	r.Clients = mergeLists(r.Clients, other.Clients, func(c ClientLoad) Client { return c.Client }, (*ClientLoad).add)

@@ -32,6 +32,7 @@ func (c *Coordinator) Facts(ctx context.Context, reqMeter *meter.Meter, ids []st
 func (m *Machine) facts(at coordinator.Moment, id string) facts.Group {
 	described := facts.Group{Since: facts.Millis(m.loadedMs)}
 	g, offsets := m.groups[id], m.offsets[id]
+	described.Awaited = m.awaited(at, g)
 	if g == nil || offsets == nil {
 		return described
 	}

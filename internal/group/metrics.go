@@ -19,6 +19,8 @@ type Metrics struct {
 	Omitted int
 	// Topics are those that the members are known to subscribe to, sorted.
 	Topics []string
+	// State is zero for a share group.
+	State State
 }
 
 // CommittedOffset is an offset that a group committed.
@@ -97,8 +99,8 @@ func (c *Coordinator) groupIDs(ctx context.Context, shard int32) (active, empty 
 
 // metricsPiece lists the groups of a prefix of ids. done is the length of that prefix.
 func (c *Coordinator) metricsPiece(ctx context.Context, shard int32, ids []string, limit int) (piece []Metrics, done int, err error) {
-	_, err = c.runtime.Do(ctx, shard, func(m *Machine, _ coordinator.Moment, to coordinator.Ticket) coordinator.Output {
-		piece, done = m.metrics(ids, limit)
+	_, err = c.runtime.Do(ctx, shard, func(m *Machine, at coordinator.Moment, to coordinator.Ticket) coordinator.Output {
+		piece, done = m.metrics(at, ids, limit)
 		return coordinator.Answer(to, nil)
 	})
 	if err != nil {
@@ -120,7 +122,7 @@ func (f *Metrics) sort() {
 
 // metrics lists groups up to the limits metricsPiece and limit. It skips deleted
 // groups and share groups.
-func (m *Machine) metrics(ids []string, limit int) (piece []Metrics, done int) {
+func (m *Machine) metrics(at coordinator.Moment, ids []string, limit int) (piece []Metrics, done int) {
 	size := 0
 	for _, id := range ids {
 		if size >= metricsPiece || limit <= 0 {
@@ -131,13 +133,13 @@ func (m *Machine) metrics(ids []string, limit int) (piece []Metrics, done int) {
 		if g == nil || g.kind() == Share {
 			continue
 		}
-		f := Metrics{Group: id, Members: g.size(), Topics: topicsOfMembers(g)}
+		f := Metrics{Group: id, Members: g.size(), Topics: topicsOfMembers(g), State: m.stateOf(at, g)}
 		if o := m.offsets[id]; o != nil {
 			f.list(g, o.committed, limit)
 		}
 		piece = append(piece, f)
 		limit -= max(1, len(f.Offsets))
-		size += 1 + len(f.Offsets) + len(f.Topics)
+		size += 1 + len(f.Offsets) + len(f.Topics) + f.Members
 	}
 	return piece, done
 }

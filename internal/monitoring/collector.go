@@ -57,7 +57,9 @@ type Node struct {
 	// Groups returns the groups that the node coordinates, and the number omitted.
 	Groups func() (list []Group, omitted int)
 	// GroupFacts returns the events and the history of one of those groups. It may be nil.
-	GroupFacts func(group string) facts.Group
+	// Otherwise LeaderFacts is set too, which asks all brokers.
+	GroupFacts  func(group string) facts.Group
+	LeaderFacts func(LeaderQuery) LeaderFacts
 	// Shares are the metrics of share groups. It may be nil.
 	Shares func() share.Metrics
 	// Transactions is nil on a node without a transaction coordinator.
@@ -113,6 +115,9 @@ type Group struct {
 	Omitted    int
 	// uncommitted is only for the history and the diagnoses. Logs.Describe sets it.
 	uncommitted []GroupLag
+	State       group.State
+	// codes are those of the group's diagnoses.
+	codes []string
 }
 
 // GroupLag is a group's progress in one partition.
@@ -125,6 +130,8 @@ type GroupLag struct {
 	Committed, Start, End int64
 	// Done counts the offsets after Committed that a share group has finished.
 	Done int64
+	// Unstable counts the offsets before End that an open transaction keeps from read_committed.
+	Unstable int64
 	// Epoch is the leader epoch of the partition.
 	Epoch int32
 	// Subscribed means that a member of the group subscribes to the topic.
@@ -137,7 +144,8 @@ type GroupLag struct {
 	// BeyondEnd means that Committed is beyond the log. End is then -1, because the group has no lag.
 	BeyondEnd bool
 
-	since int64 // timestamp of the first record that was not read; see lagTimes
+	since   int64 // timestamp of the first record that was not read; see lagTimes
+	blocked bool  // that record is among the Unstable ones
 }
 
 // Collector gathers a node's metrics under three sets of names:
@@ -246,11 +254,8 @@ func (c *Collector) collect(out output) {
 func (c *Collector) groups(s *scrape) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	list, more := s.Groups()
+	list, more := s.diagnosedGroups(&c.lags)
 	s.omitted.groups = more
-	ctx, cancel := context.WithTimeout(context.Background(), lookupsTimeout)
-	defer cancel()
-	c.lags.fill(ctx, list, s.FirstRecords)
 	s.groups(list, s.Now())
 }
 

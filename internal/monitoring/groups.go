@@ -65,14 +65,15 @@ func (s *scrape) groupPartitions(groups []Group, room int, now time.Time) (parti
 // whether the group fit in the budget.
 func (s *scrape) group(g *Group, told map[string]bool, now time.Time) (kept bool) {
 	s.within(&s.bound.groups, &s.omitted.groups, func() {
-		id := g.ID
-		g.ID = label(id)
+		g.ID = label(g.ID)
 		if told[g.ID] { // two ids map to the same label
 			s.omitted.groups++
 			return
 		}
 		told[g.ID], kept = true, true
-		s.groupDiagnoses(id, g, now)
+		for _, code := range g.codes {
+			s.gauge("ottla_group_diagnosis", "1 while the group has the diagnosis with this code. 'ottla group lag' explains it.", 1, "code", code, "group", g.ID)
+		}
 		if g.Share {
 			return
 		}

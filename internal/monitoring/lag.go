@@ -23,7 +23,7 @@ const lookupsTimeout = 2 * time.Second
 //     scrape.
 //
 // Results from compacted logs are not cached, because compaction may remove the
-// record. lagTimes is not safe for concurrent use.
+// record. Nor are those beyond the last stable offset, which may be aborted yet. lagTimes is not safe for concurrent use.
 //
 // Rejected: interpolating between offsets sampled at known times, as an external
 // exporter must. That is wrong whenever producers pause, and has no data after a
@@ -41,7 +41,7 @@ type place struct {
 	from      int64
 }
 
-// Lookup asks for the first record of a partition with an offset in [From, End).
+// Lookup asks for the first record of a partition with an offset in [From, End), unless it is aborted.
 type Lookup struct {
 	TopicID   metadata.UUID
 	Partition int32
@@ -64,20 +64,34 @@ func (t *lagTimes) fill(ctx context.Context, groups []Group, lookUp func(context
 	}
 	t.next %= len(missing)
 	var lookups []*Lookup
-	byPlace := map[place]*Lookup{}
-	for _, l := range slices.Concat(missing[t.next:], missing[:t.next]) {
-		if byPlace[l.place()] == nil {
-			lookups = append(lookups, &Lookup{TopicID: l.TopicID, Partition: l.Partition, From: l.from(), End: l.End, Since: sinceUnknown})
-			byPlace[l.place()] = lookups[len(lookups)-1]
+	asked := map[place]*Lookup{}
+	ask := func(l *GroupLag, from, end int64) *Lookup {
+		at := place{l.TopicID, l.Partition, l.Epoch, from}
+		if from >= end {
+			return &Lookup{Since: sinceNothing}
 		}
+		if asked[at] == nil {
+			asked[at] = &Lookup{TopicID: l.TopicID, Partition: l.Partition, From: from, End: end, Since: sinceUnknown}
+			lookups = append(lookups, asked[at])
+		}
+		return asked[at]
+	}
+	missing = slices.Concat(missing[t.next:], missing[:t.next])
+	stable, unstable := make([]*Lookup, len(missing)), make([]*Lookup, len(missing))
+	for i, l := range missing {
+		border := max(l.from(), l.End-l.Unstable)
+		stable[i], unstable[i] = ask(l, l.from(), border), ask(l, border, l.End)
 	}
 	lookUp(ctx, lookups)
-	for _, l := range missing {
-		if l.since = byPlace[l.place()].Since; l.since != sinceUnknown {
-			t.next++
-		}
-		if l.since >= 0 && !l.Compacted { // after only control records, a record may follow
+	for i, l := range missing {
+		l.since, l.blocked = stable[i].Since, stable[i].Since == sinceNothing && l.Unstable > 0 && l.from() <= l.End-l.Unstable
+		if l.since == sinceNothing {
+			l.since = unstable[i].Since
+		} else if l.since >= 0 && !l.Compacted { // after only control records, a record may follow
 			t.known[l.place()] = l.since
+		}
+		if l.since != sinceUnknown {
+			t.next++
 		}
 	}
 }

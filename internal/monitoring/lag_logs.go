@@ -75,6 +75,7 @@ func (h Logs) Describe(groups []Group) {
 				l.TopicID, l.Epoch = p.TopicPartition().TopicID, p.LeaderEpoch()
 				log := p.Log()
 				l.Start, l.End = log.StartOffset(), p.HighWatermark()
+				l.setStable(p.LastStableOffset())
 				l.checkEnd(log.EndOffset()) // a follower's high watermark may be behind a consumer
 			} else if topic, p := h.ledElsewhere(img, l.Topic, l.Partition); p != nil {
 				l.TopicID, l.Epoch = topic, p.LeaderEpoch
@@ -83,12 +84,20 @@ func (h Logs) Describe(groups []Group) {
 		}
 	}
 	leaders.ask(func(ctx context.Context, leader int32, lags remoteLags) {
-		h.listOffsets(ctx, leader, lags, replica.Earliest, func(l *GroupLag, offset int64) { l.Start = offset })
-		h.listOffsets(ctx, leader, lags, replica.Latest, func(l *GroupLag, offset int64) {
+		h.listOffsets(ctx, leader, lags.requests(replica.Earliest, replica.ReadUncommitted), lags, func(l *GroupLag, offset int64) { l.Start = offset })
+		h.listOffsets(ctx, leader, lags.requests(replica.Latest, replica.ReadUncommitted), lags, func(l *GroupLag, offset int64) {
 			l.End = offset
 			l.checkEnd(offset)
 		})
+		h.listOffsets(ctx, leader, lags.requests(replica.Latest, replica.ReadCommitted), lags, (*GroupLag).setStable)
 	})
+}
+
+// setStable takes a last stable offset that was read after End, or -1.
+func (l *GroupLag) setStable(offset int64) {
+	if offset >= 0 {
+		l.Unstable = max(0, l.End-offset)
+	}
 }
 
 // checkEnd takes an end of the log that was read after the committed offset, or -1.
@@ -109,8 +118,8 @@ func (h Logs) ledElsewhere(img *metadata.Image, topic string, partition int32) (
 }
 
 // listOffsets asks a leader for one offset of each partition, and calls set with the answers.
-func (h Logs) listOffsets(ctx context.Context, leader int32, lags remoteLags, timestamp int64, set func(*GroupLag, int64)) {
-	for _, req := range lags.requests(timestamp) {
+func (h Logs) listOffsets(ctx context.Context, leader int32, requests []*kmsg.ListOffsetsRequest, lags remoteLags, set func(*GroupLag, int64)) {
+	for _, req := range requests {
 		resp, err := h.Request(ctx, leader, req)
 		if err != nil {
 			return
@@ -125,13 +134,14 @@ func (h Logs) listOffsets(ctx context.Context, leader int32, lags remoteLags, ti
 	}
 }
 
-func (r remoteLags) requests(timestamp int64) (all []*kmsg.ListOffsetsRequest) {
+func (r remoteLags) requests(timestamp int64, isolation replica.Isolation) (all []*kmsg.ListOffsetsRequest) {
 	var req *kmsg.ListOffsetsRequest
 	count := 0
 	for _, topic := range slices.Sorted(maps.Keys(r)) {
 		for _, partition := range slices.Sorted(maps.Keys(r[topic])) {
 			if count%offsetsPerRequest == 0 {
 				req = kmsg.NewPtrListOffsetsRequest()
+				req.IsolationLevel = int8(isolation)
 				all = append(all, req)
 			}
 			count++

@@ -11,6 +11,7 @@ import (
 	"ottla/internal/controller"
 	"ottla/internal/protocol"
 	"ottla/internal/recordschema"
+	"ottla/internal/replica"
 	"ottla/internal/service"
 	"ottla/internal/storage"
 )
@@ -108,15 +109,20 @@ func (h Logs) firstRecord(ctx context.Context, l *Lookup) (timestamp int64, foun
 	if t == nil {
 		return 0, false, protocol.UnknownTopicID
 	}
+	r := service.Range{TopicID: t.ID, Partition: l.Partition, From: l.From, Until: l.End, MaxBytes: 1}
 	if p := h.replicaInSync(t.Name, l.Partition); p != nil && p.TopicPartition().TopicID == t.ID {
-		first, found, err := p.Log().FirstRecord(l.From, l.End) // it reads only the head of a batch
-		if !errors.Is(err, storage.ErrEvicted) {
+		log := p.Log()
+		first, found, err := log.FirstRecord(l.From, l.End) // it reads only the head of a batch
+		switch {
+		case found && l.End <= p.LastStableOffset() && mayBeAborted(log, first.Offset):
+			r.Isolation, r.MaxBytes = replica.ReadCommitted, 1<<20
+		case !errors.Is(err, storage.ErrEvicted):
 			return first.Timestamp, found, err
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
-	for b, err := range h.Read(ctx, service.Range{TopicID: t.ID, Partition: l.Partition, From: l.From, Until: l.End, MaxBytes: 1}) {
+	for b, err := range h.Read(ctx, r) {
 		if err == nil {
 			_, timestamp, found, err = b.First(h.Codecs, l.From)
 		}
@@ -125,4 +131,10 @@ func (h Logs) firstRecord(ctx context.Context, l *Lookup) (timestamp int64, foun
 		}
 	}
 	return 0, false, nil
+}
+
+// mayBeAborted reports whether an aborted transaction of any producer spans an offset.
+func mayBeAborted(log *storage.Log, offset int64) bool {
+	aborted, err := log.AbortedTxns(offset, offset+1)
+	return err == nil && len(aborted) > 0
 }

@@ -173,6 +173,31 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 14m}
       - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="OttlaConsumerGroupNeverCommits"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_group_diagnosis{job="ottla", group="jobs", code="records_dropped"}', values: 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 0m}
+      - {expr: *firing, eval_time: 1m, exp_samples: [{labels: '{alertname="OttlaShareGroupDropsRecords"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_group_diagnosis{job="ottla", group="billing", code="falling_behind"}', values: 1+0x70}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 59m}
+      - {expr: *firing, eval_time: 60m, exp_samples: [{labels: '{alertname="OttlaConsumerGroupFallsBehind"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_group_diagnosis{job="ottla", group="billing", code="unassigned"}', values: 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 14m}
+      - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="OttlaConsumerGroupInTrouble"}', value: 1}]}
+  # A replay of old records raises no alert.
+  - interval: 1m
+    input_series:
+      - {series: 'kafka_consumergroup_group_max_lag_seconds{job="ottla", group="replay"}', values: 600000-600x30}
+      - {series: 'kafka_consumergroup_group_max_lag{job="ottla", group="replay"}', values: 900000-900x30}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 25m}
   # A new coordinator needs time to see that a group is stuck. The alert goes on until the group moves.
   - interval: 1m
     input_series:
@@ -184,7 +209,7 @@ tests:
       - {expr: *firing, eval_time: 17m, exp_samples: *stuck}
       - {expr: *firing, eval_time: 24m, exp_samples: *stuck}
       - {expr: *firing, eval_time: 28m}
-  # A new code or a new coordinator does not restart the wait. A group that only falls behind has no alert.
+  # A new code or a new coordinator does not restart the wait. A group that falls behind has no alert for an hour.
   - interval: 1m
     input_series:
       - {series: 'ottla_group_diagnosis{job="ottla", instance="a", group="billing", code="slow_poll"}', values: 1+0x7 stale}

@@ -101,7 +101,11 @@ groups:
           summary: "A certificate of {{ $labels.instance }} ends within 14 days."
           description: Replace its file. The node needs no restart.
       - alert: OttlaConsumerGroupBehind
-        expr: max by (job, group) (kafka_consumergroup_group_max_lag_seconds{job=~"ottla.*"}) > 86400
+        # A group that replays old records is behind on purpose, for as long as its lag shrinks.
+        expr: >-
+          max by (job, group) (kafka_consumergroup_group_max_lag_seconds{job=~"ottla.*"}) > 86400
+          unless max by (job, group) (kafka_consumergroup_group_max_lag{job=~"ottla.*"})
+          < max by (job, group) (kafka_consumergroup_group_max_lag{job=~"ottla.*"} offset 5m)
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -110,7 +114,7 @@ groups:
       - alert: OttlaConsumerGroupStuck
         # A new coordinator needs up to 15 minutes to see it again. Meanwhile the first unread record keeps growing older.
         expr: >-
-          max by (job, group) (ottla_group_diagnosis{job=~"ottla.*",code="stuck"}) > 0
+          max by (job, group) (ottla_group_diagnosis{job=~"ottla.*",code=~"stuck|open_transaction"}) > 0
           or max by (job, group) (max_over_time(ottla_group_diagnosis{job=~"ottla.*",code="stuck"}[1h]))
           and max by (job, group) (max_over_time(kafka_consumergroup_group_max_lag_seconds{job=~"ottla.*"}[2m]))
           - max by (job, group) (max_over_time(kafka_consumergroup_group_max_lag_seconds{job=~"ottla.*"}[2m] offset 5m)) >= 240
@@ -124,8 +128,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Group {{ $labels.group }} has members and new records, but has not committed an offset."
-          description: It may be stuck, and lose records to retention. Run 'ottla group lag' for the group. Silence this alert if the application stores its offsets itself.
+          summary: "Group {{ $labels.group }} has members and unread records, but has not committed an offset."
+          description: It may be stuck, and lose records to retention. Run 'ottla group lag' for the group.
       - alert: OttlaConsumerGroupRebalancing
         expr: max by (job, group) (ottla_group_diagnosis{job=~"ottla.*",code=~"rebalancing|slow_poll"}) > 0
         for: 15m
@@ -140,6 +144,30 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} is about to lose records that it has not read."
           description: Run 'ottla group lag' for the group, and raise the retention that it names. Delete the group if it is unused.
+      - alert: OttlaShareGroupDropsRecords
+        expr: max by (job, group) (ottla_group_diagnosis{job=~"ottla.*",code="records_dropped"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} has dropped records after their last delivery."
+          description: Run 'ottla group lag' for the group, which names a record. Give the group a dead-letter topic to keep them.
+      - alert: OttlaConsumerGroupFallsBehind
+        expr: max by (job, group) (ottla_group_diagnosis{job=~"ottla.*",code=~"falling_behind|hot_partition"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The lag of group {{ $labels.group }} has been growing for an hour."
+          description: Run 'ottla group lag' for the group. It says whether more consumers would help.
+      - alert: OttlaConsumerGroupInTrouble
+        # The codes that are left out have their own alerts, except denied, which anybody can cause.
+        expr: >-
+          max by (job, group, code) (ottla_group_diagnosis{job=~"ottla.*",
+          code!~"stuck|open_transaction|no_commits|rebalancing|slow_poll|retention_near|records_dropped|falling_behind|hot_partition|denied"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} has the diagnosis {{ $labels.code }}."
+          description: Run 'ottla group lag' for the group. Delete the group if it is unused.
       - alert: OttlaMetricsOmitted
         expr: max by (job, kind) (ottla_metrics_omitted{job=~"ottla.*"}) > 0
         for: 15m
