@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"ottla/internal/facts"
@@ -21,13 +22,20 @@ func (g *Group) latest(kind facts.Kind, after time.Time) (sum facts.Event, found
 	return sum, found
 }
 
-// expiredLocks is a note at first, because the locks of a worker that is killed expire too.
+// expiredLocks is a note at first, because the locks of a worker that is killed expire too. A worker whose
+// poll takes very long loses its locks only once in that time, so a group that has finished nothing since counts as well.
 func (g *Group) expiredLocks(r *Result) {
-	e, found := g.latest(facts.LocksExpired, g.Now.Add(-recent))
+	since, moved := g.Now.Add(-recent), g.lastMove()
+	_, expiredSince := g.latest(facts.LocksExpired, moved)
+	stalled := expiredSince && len(g.Members) > 0 && slices.ContainsFunc(g.Partitions, func(p Partition) bool { return g.progress(p).Waited >= 2*settled })
+	if stalled && moved.Before(since) {
+		since = moved
+	}
+	e, found := g.latest(facts.LocksExpired, since)
 	if !found {
 		return
 	}
-	r.addOrNote(e.Time.Sub(e.First) >= settled && g.Now.Sub(e.Time) < 2*settled, Diagnosis{
+	r.addOrNote(stalled || e.Time.Sub(e.First) >= settled, Diagnosis{
 		Code: LocksExpired,
 		Message: fmt.Sprintf("The locks of %s have expired in the last %s, so the work on them does not count (%s).",
 			count(e.Records, "record"), span(g.Now.Sub(e.First)), e.Detail),

@@ -471,6 +471,15 @@ func TestShareGroups(t *testing.T) {
 			a.write(6000)
 			finishes(a, 200)
 		}},
+		{"a worker that was killed", "(locks_expired)", "", func(a *application) {
+			a.event(facts.Event{Kind: facts.LocksExpired, Records: 20})
+			a.run(3*time.Minute, a.keepUp)
+		}},
+		{"one poll that outlasts its locks by far", "locks_expired", "500 records", func(a *application) {
+			a.run(30*time.Second, a.idle)
+			a.event(facts.Event{Kind: facts.LocksExpired, Records: 500})
+			a.run(15*time.Minute, a.idle)
+		}},
 		{"members that finish nothing", "retention_near", "in 10 minutes", func(a *application) { a.run(50*time.Minute, a.idle) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
