@@ -14,6 +14,8 @@ import (
 //     become much slower, and the member soon comes back for keys that have become free.
 //  4. Some members take hardly longer for more records, because they process them all at once.
 //     Short polls would only slow those down, so their polls may take half of the lock.
+//  5. That would keep such a member at one record if a poll takes over a quarter of the lock. So a poll may double
+//     within four fifths of the lock: once to find out, and afterwards if the member has shown that rule 4 applies.
 //
 // The zero value is a member of which nothing is known.
 type Pace struct {
@@ -26,6 +28,8 @@ type Pace struct {
 	// serial says that the time of a poll grows with its size. finished counts the polls.
 	serial   bool
 	finished int
+	// severalTried is set once a poll has had several records. atOnce is the last evidence against serial.
+	severalTried, atOnce bool
 }
 
 type poll struct {
@@ -58,8 +62,9 @@ func (p *Pace) Holds(held int64, now, lock time.Duration) {
 }
 
 func (p *Pace) learn(records int64, took, lock time.Duration) {
+	p.severalTried = p.severalTried || records > 1
 	if took >= lock {
-		*p = Pace{open: p.open, held: p.held}
+		*p = Pace{open: p.open, held: p.held, severalTried: p.severalTried}
 		return
 	}
 	// The time counts as growing with the size if its factor is above the square root of the size's factor.
@@ -67,6 +72,7 @@ func (p *Pace) learn(records int64, took, lock time.Duration) {
 	if larger := math.Log2(float64(records) / float64(max(1, p.records))); p.records > 0 && math.Abs(larger) >= 0.5 {
 		longer := math.Log2(float64(took) / float64(p.took))
 		p.serial = longer/larger > 0.5 || math.Abs(longer) > 1
+		p.atOnce = math.Abs(longer) < 0.25
 	}
 	p.finished++
 	if p.finished%pollsPerTrial == 0 {
@@ -76,6 +82,8 @@ func (p *Pace) learn(records int64, took, lock time.Duration) {
 	aim := lock / 2
 	if p.serial {
 		aim = min(aim, shortPoll)
+	} else if p.atOnce || !p.severalTried {
+		aim = max(aim, min(2*took, lock*4/5))
 	}
 	p.size = min(p.recordsIn(aim), max(p.size, 2*records))
 }

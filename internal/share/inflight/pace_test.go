@@ -52,6 +52,8 @@ func TestPaceSizes(t *testing.T) {
 		{"10 ms", oneByOne(10 * time.Millisecond), []int64{1, 2, 4, 8, 16, 32, 50, 50}},
 		{"200 ms", oneByOne(200 * time.Millisecond), []int64{1, 2, 2, 2}},
 		{"5 s", oneByOne(5 * time.Second), []int64{1, 2, 1, 1, 1}},
+		{"10 s", oneByOne(10 * time.Second), append([]int64{1, 2}, slices.Repeat([]int64{1}, 2*pollsPerTrial)...)},
+		{"12 s for any number", allAtOnce(12 * time.Second), []int64{1, 2, 4, 8, 16, 32, 64, 128, 256, 500, 500}},
 		{"20 s", oneByOne(20 * time.Second), []int64{1, 1, 1}},
 		{"5 s for any number", allAtOnce(5 * time.Second), []int64{1, 2, 4, 8, 16, 32, 64, 128, 256, 500, 500}},
 	} {
@@ -81,7 +83,7 @@ func TestPaceKeepsPollsWithinTheLock(t *testing.T) {
 				allowed := min(500, w.pace.Limit(testLock))
 				records, took := w.poll(free, work)
 				sudden := i == 0 && each > 3*before/2 && time.Duration(allowed)*before <= 4*max(shortPoll, before)
-				if took >= testLock && !sudden || i > 0 && records > 1 && took > 2*testLock/3 {
+				if took >= testLock && !sudden || i > 0 && records > 1 && took > 9*testLock/10 {
 					t.Fatalf("seed %d: poll %d after a change from %v to %v has %d records, and takes %v", seed, i, before, each, records, took)
 				}
 				if i >= 40 {
