@@ -34,7 +34,7 @@ DIST     := GOTOOLCHAIN=go$(shell cat .go-version) $(GO) run . -root ../.. -out 
 	-image=$(IMAGE) -debs '$(CURDIR)/.peers/debian' -apt-sources '$(abspath $(APT_SOURCES))'
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test check test-long test-long-record test-long-steps cover sim-mirror sim-damage test-full quick unit slowest test-tools race race-all compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short operations-short operations operations-sites sim sim-bucket sim-durabilities mutants chaos soak migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
+.PHONY: help vulncheck build serve test check test-long test-long-record test-long-steps cover sim-mirror sim-damage test-full quick unit slowest test-tools race race-all compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short operations-short operations operations-sites year sim sim-bucket sim-durabilities mutants chaos soak migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
 
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -54,7 +54,7 @@ check: ## what else a change must pass: linters, race detector, simulator, peers
 
 # Each package of interop/ with tests is a step of its own, so that an interrupted run loses little.
 INTEROP_STEPS = $(addprefix interop-of-,top $(sort $(patsubst interop/%/,%,$(dir $(wildcard interop/*/*_test.go)))))
-LONG_STEPS = vulncheck vet-ports unit race-all sim sim-bucket sim-durabilities sim-mirror sim-damage operations operations-sites mutants mutants-txn \
+LONG_STEPS = vulncheck vet-ports unit race-all sim sim-bucket sim-durabilities sim-mirror sim-damage operations operations-sites year mutants mutants-txn \
 	fuzz-short $(INTEROP_STEPS) conformance-short test-tools
 
 test-long: ## the searches and the heavy peers; skips the steps that this commit has passed; options: STEPS='sim mutants' SINCE=commit AGAIN=1
@@ -194,6 +194,9 @@ operations: ## the same with fresh seeds; options: SEQUENCES=1000 FIRST=seed SIT
 
 operations-sites: ## the same with a standby site, for 300 fresh seeds
 	$(MAKE) operations SITES=2 SEQUENCES=$(or $(SEQUENCES),300)
+
+year: ## run a cluster for a year of scaled time, and fail if a figure keeps growing; options: DAYS=366 SHORTEST=6h KEEP=folder
+	$(GO) test -v -count=1 -vet=off -timeout $(if $(SHORTEST),0,60m) ./internal/sim/year -run TestYear -days $(or $(DAYS),366) $(SHORTEST:%=-shortest %) $(KEEP:%=-keep '$(abspath $(KEEP))')
 
 mutants: ## check that the simulator finds each mutant; options: MUTANT=name FIRST=seed
 	$(SIM) -mutants $(MUTANT:%=-mutant %) $(FIRST:%=-first %)
