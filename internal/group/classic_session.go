@@ -100,6 +100,7 @@ type leavable interface {
 // Errors per member: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID. Before version 3 the
 // request has one member, whose error is the top-level error.
 func (m *Machine) LeaveGroup(at coordinator.Moment, to coordinator.Ticket, req *kmsg.LeaveGroupRequest) coordinator.Output {
+	m.noteReaders(req.Group) // a short job may have sent no heartbeat
 	members := req.Members
 	if req.Version < 3 {
 		members = []kmsg.LeaveGroupRequestMember{{MemberID: req.MemberID}}

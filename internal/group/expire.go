@@ -36,7 +36,6 @@ func (m *Machine) expireLater(at coordinator.Moment) {
 // topic was deleted.
 func (m *Machine) expire(at coordinator.Moment, _ timerKey) coordinator.Output {
 	m.expireLater(at)
-	m.noteUnread()
 	out := m.forgetTopics(at, nil)
 	for _, id := range m.sorted() {
 		g := m.groups[id]
@@ -59,6 +58,10 @@ func (m *Machine) expireGroup(at coordinator.Moment, g group) (records []coordin
 		return nil, false
 	}
 	left = len(offsets.pending) > 0
+	if !g.empty() && g.expires() {
+		m.noteReaders(g.id())
+		offsets.noteUnread(g)
+	}
 	var expired moves
 	for _, topic := range slices.Sorted(maps.Keys(offsets.committed)) {
 		if m.keeps(g, topic) {
@@ -95,33 +98,43 @@ func (m *Machine) expiry(at coordinator.Moment, g group, topic string, partition
 	case c.expires >= 0:
 		return c.expires
 	}
-	since, retention := max(c.timestamp, m.unreadSince(g, topic)), m.config().Groups.OffsetsRetention.Milliseconds()
+	since, retention := max(c.timestamp, offsets.unreadSince(g, topic)), m.config().Groups.OffsetsRetention.Milliseconds()
 	return min(since, never-retention) + retention
 }
 
-type groupTopic struct{ group, topic string }
-
-// unreadSince returns a time since which no member has subscribed to a topic. The members that read
-// other topics may change again and again, and must not keep its offsets for ever.
-func (m *Machine) unreadSince(g group, topic string) int64 {
-	if ms, noted := m.unread[groupTopic{g.id(), topic}]; noted && !g.empty() {
+// unreadSince returns a time since which no member has subscribed to a topic. The group's last change is
+// such a time. But the readers of other topics may come and go for ever, so an earlier one is remembered.
+func (o *groupOffsets) unreadSince(g group, topic string) int64 {
+	if ms, noted := o.unread[topic]; noted {
 		return ms
 	}
 	return g.changedMs()
 }
 
-// noteUnread finds the topics of which groups with members have offsets, but no subscription.
-func (m *Machine) noteUnread() {
-	unread := map[groupTopic]int64{}
-	for id, offsets := range m.offsets {
-		g := m.groups[id]
-		for topic := range offsets.committed {
-			if g != nil && !g.empty() && !m.keeps(g, topic) {
-				unread[groupTopic{id, topic}] = m.unreadSince(g, topic)
-			}
+// noteUnread remembers unreadSince for the topics without a subscription.
+func (o *groupOffsets) noteUnread(g group) {
+	maps.DeleteFunc(o.unread, func(topic string, _ int64) bool { return o.committed[topic] == nil })
+	for topic := range o.committed {
+		if g.subscribed(topic) {
+			continue
 		}
+		if o.unread == nil {
+			o.unread = map[string]int64{}
+		}
+		o.unread[topic] = o.unreadSince(g, topic)
 	}
-	m.unread = unread
+}
+
+// noteReaders precedes a request of a member, which may change the group.
+func (m *Machine) noteReaders(id string) {
+	g, o := m.groups[id], m.offsets[id]
+	switch {
+	case g == nil || o == nil:
+	case g.empty():
+		o.noteUnread(g)
+	case len(o.unread) > 0 && (g.expires() || g.state() == string(classicStable)): // the subscriptions are known
+		maps.DeleteFunc(o.unread, func(topic string, _ int64) bool { return g.subscribed(topic) })
+	}
 }
 
 // forgetTopics deletes the offsets of deleted topics. If topics is nil, it checks all

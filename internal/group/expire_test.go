@@ -51,13 +51,30 @@ func TestOffsetsOutliveTheLastMemberThatReadsThem(t *testing.T) {
 }
 
 func TestReadersOfOtherTopicsKeepNoOffsets(t *testing.T) {
-	w := quietWorld(t, func(w *offsetWorld) { w.beat(joining("a", "t")); w.beat(joining("b", "u")) })
+	for _, oneStays := range []bool{true, false} {
+		w := quietWorld(t, func(w *offsetWorld) { w.beat(joining("a", "t")) })
+		if oneStays {
+			w.beat(joining("b", "u"))
+		}
+		w.beat(later("a", epochLeave))
+		for range 6 {
+			w.want("before the retention", w.offsets("g"), "t-0=1 ")
+			w.advance(10 * time.Minute)
+			w.beat(joining("c", "u"))
+			w.beat(later("c", epochLeave))
+		}
+		w.want("after the retention", w.offsets("g"), "")
+	}
+}
+
+// The job commits nothing, and no expiry check sees it run.
+func TestShortJobKeepsItsOffsets(t *testing.T) {
+	w := quietWorld(t, func(w *offsetWorld) { w.beat(joining("a", "t")) })
 	w.beat(later("a", epochLeave))
 	for range 6 {
-		w.want("before the retention", w.offsets("g"), "t-0=1 ")
-		w.advance(10 * time.Minute)
-		w.beat(joining("c", "u"))
-		w.beat(later("c", epochLeave))
+		w.advance(40 * time.Minute)
+		w.beat(joining("a", "t"))
+		w.beat(later("a", epochLeave))
 	}
-	w.want("after the retention", w.offsets("g"), "")
+	w.want("after four hours", w.offsets("g"), "t-0=1 ")
 }

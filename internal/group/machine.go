@@ -40,8 +40,6 @@ type Machine struct {
 	stateJobs map[string]*stateJob
 	// silent has the groups that were loaded with members, until a member sends a request. It is soft.
 	silent map[string]bool
-	// unread has what the last expiry check has found for unreadSince. It is soft.
-	unread map[groupTopic]int64
 
 	mirrorVersions coordinator.MirrorVersions
 
@@ -130,7 +128,10 @@ func (m *Machine) Loaded(at coordinator.Moment) coordinator.Output {
 }
 
 // heardFrom notes that a member of a group is alive. The log also has members that died while no coordinator ran.
-func (m *Machine) heardFrom(group string) { delete(m.silent, group) }
+func (m *Machine) heardFrom(group string) {
+	delete(m.silent, group)
+	m.noteReaders(group)
+}
 
 // TopicsChanged deletes the offsets of deleted topics and notifies the groups.
 func (m *Machine) TopicsChanged(at coordinator.Moment, topics []metadata.TopicDelta) coordinator.Output {

@@ -23,6 +23,8 @@ type groupOffsets struct {
 	pending map[int64]map[string]partitions
 	// fromOutside is true if the last commit did not come from a member. It is soft.
 	fromOutside bool
+	// unread tells since when no member has subscribed to some topics of committed. It is soft; see unreadSince.
+	unread map[string]int64
 }
 
 // partitions are the offsets of one topic, by partition.
