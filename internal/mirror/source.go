@@ -37,7 +37,13 @@ type source struct {
 	// from and login are what the client was made of.
 	from  []string
 	login string
+	// madeAt is a time of Host.Elapsed.
+	madeAt time.Duration
 }
+
+// sourceLife is how long a client is used. franz-go never forgets the coordinator of a group, so the
+// client grows with each group that the source has ever had.
+const sourceLife = 30 * 24 * time.Hour
 
 // closedSource replaces that of a mirror that has ended.
 var closedSource = new(source)
@@ -48,7 +54,8 @@ func (s *source) close() {
 	}
 }
 
-// connect returns the shared client, which it replaces after a change of address or login.
+// connect returns the shared client, which it replaces after a change of address or login. It also replaces
+// an old client, except during a takeover, whose requests would fail.
 func (m *mirror) connect(v view) (*source, error) {
 	m.mu.Lock()
 	old := m.source
@@ -57,12 +64,15 @@ func (m *mirror) connect(v view) (*source, error) {
 	case old == closedSource:
 		return nil, errNoMirror
 	case old != nil && old.id == v.SourceID && old.login == v.login && slices.Equal(old.from, v.From):
-		return old, nil
+		if m.host.Elapsed()-old.madeAt < sourceLife || len(v.in(stopping...)) > 0 {
+			return old, nil
+		}
 	}
 	fresh, err := m.newSource(v.Link, v.login)
 	if err != nil {
 		return nil, err
 	}
+	fresh.madeAt = m.host.Elapsed()
 	m.mu.Lock()
 	won := m.source == old
 	if won {

@@ -87,7 +87,6 @@ func (s *syncer) followStarts(ctx context.Context, v view, src *source, groups *
 	if wait == nil {
 		obstacle, s.seen = s.raiseStarts(ctx, s.seen.requests), seenStarts{at: s.host.Now()}
 	}
-	s.trims = nil
 	for _, name := range v.in(config.Mirroring) {
 		t := status.Topic(name)
 		for i := 0; t != nil && i < len(t.Partitions); i++ {

@@ -79,9 +79,7 @@ func (m *mirror) runSync(ctx context.Context) {
 func (s *syncer) round(ctx context.Context, v view) error {
 	s.Problems, s.Notices, s.Committing = nil, link.Lines("topic", keptConfigs(v, v.in(readOnly...))), nil
 	defer func() { s.Problems = append(s.Problems, otherReleases(v)...) }()
-	if v.Paused || v.Promoted {
-		s.trims = nil
-	}
+	s.trims = nil // a pause, and a source that does not answer, have their own findings
 	if v.Paused {
 		return nil
 	}
