@@ -97,6 +97,8 @@ func (l *Log) obstacle(t *overdue.Task) string {
 		return "its pass is still running (see log.cleaner.io.max.bytes.per.second)"
 	case compacts && (l.copying.Load() || l.reach.limit(t.Goal) < t.Goal):
 		return "the log is being copied"
+	case t.Work == overdue.Eviction:
+		return "the records are probably not in the bucket yet (see the uploads of the partition's leader)"
 	}
 	return ""
 }
