@@ -70,7 +70,7 @@ func unknownGroups(ctx context.Context, cl *kgo.Client, names []string) (unknown
 		case g.Error.Code == kerr.GroupIDNotFound.Message:
 			unknown = append(unknown, g.Name)
 		default:
-			return nil, fmt.Errorf("cannot tell whether the group %s exists: %w", g.Name, g.Error)
+			return nil, fmt.Errorf("cannot tell whether the group %s exists: %w", g.Name, g.Error.Err())
 		}
 	}
 	return unknown, err
