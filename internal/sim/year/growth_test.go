@@ -19,7 +19,7 @@ type growth struct {
 
 // mayGrow has the figures that need not level off.
 var mayGrow = map[string]growth{
-	"budget: activity":        {"the events of groups, topics and ids that are gone stay until the budget of 4 to 32 MiB a node is full", 13e6},
+	"budget: activity":        {"the events of groups, topics and ids that are gone stay until the budget of 4 to 32 MiB a node is full", 15e6},
 	"disk bytes: _schemas":    {"the registry keeps a record for each subject that was deleted for good", 600e3},
 	"disk bytes: inventories": {"each of the two copies on a node grows by 256 KiB before it is written anew", 2.1e6},
 }

@@ -87,23 +87,32 @@ func (w *world) readSteadily(ctx context.Context) error {
 	return nil
 }
 
-// runJobs runs a weekly job. Each of its tasks has a producer id of its own and writes one record. Some hours
-// later the job writes a summary, which begins a new segment. So each roll meets many producer ids.
+// runJobs runs a weekly job. Each of its tasks has a producer id of its own and writes one record. Hours
+// later the job writes two more records, and the second begins a new segment. So each roll meets many
+// producer ids, and the last producer snapshot lies inside the segment, as in a topic with busy jobs.
 func (w *world) runJobs(ctx context.Context) error {
-	const tasks, duration = 1000, 8 * hour
+	const tasks = 1000
 	cl := w.main.connect(kgo.ClientID("job"))
 	defer cl.Close()
+	report := func(state string) error {
+		return cl.ProduceSync(ctx, &kgo.Record{Topic: results, Key: []byte("state"), Value: []byte(state)}).FirstErr()
+	}
 	for {
-		if err := cl.ProduceSync(ctx, &kgo.Record{Topic: results, Key: []byte("summary"), Value: []byte("done")}).FirstErr(); err != nil {
+		roll := time.Now().Add(week)
+		if err := report("done"); err != nil {
 			return err
 		}
-		xsync.Sleep(ctx, week+hour-duration)
+		xsync.Sleep(ctx, time.Until(roll)-12*hour)
 		for task := range tasks {
 			if err := retry(ctx, func(ctx context.Context) error { return runTask(ctx, cl, task) }); err != nil {
 				return err
 			}
 		}
-		xsync.Sleep(ctx, duration)
+		xsync.Sleep(ctx, time.Until(roll)-hour)
+		if err := report("closing"); err != nil {
+			return err
+		}
+		xsync.Sleep(ctx, 2*hour)
 	}
 }
 

@@ -33,8 +33,8 @@ const (
 	patience = 3 * time.Minute
 	// sampledDays end each third. A figure is the mean of these days, because segments come and go in weeks.
 	sampledDays = 14
-	// leastDays lets retention and compaction reach their steady state in the first third.
-	leastDays = 3 * (21 + sampledDays)
+	// leastDays lets retention, compaction and the series of clients reach their steady state in the first third.
+	leastDays = 3 * (35 + sampledDays)
 )
 
 // world is the two clusters and their clients.
