@@ -268,7 +268,7 @@ func (l *Log) cannotClean(err error) {
 	l.uncleanable = err
 	l.mu.Unlock()
 	if first {
-		l.env.log.Error("a log cannot be compacted and is left as it is until the next start", "log", l.path, "err", err)
+		l.env.log.Error("a log cannot be compacted and is left as it is until it is repaired, or until the next start", "log", l.path, "err", err)
 	}
 }
 

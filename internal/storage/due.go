@@ -43,7 +43,8 @@ func (l *Log) isUsable() bool {
 func (l *Log) dueRemoval(nowMs int64) overdue.Task {
 	c, work, goal := l.config.Load(), overdue.Retention, l.LocalStartOffset()
 	if c.Delete && !l.HasEvicted() {
-		goal = max(goal, min(l.pastRetention(c.RetentionMs, c.RetentionBytes, nowMs), l.RetentionLimit()))
+		tooOld := func(s *segment) (bool, error) { return l.tooOld(s, c.RetentionMs, nowMs) }
+		goal = max(goal, min(l.pastRetention(c.RetentionBytes, tooOld), l.RetentionLimit()))
 	}
 	if c.Remote.Enable && !c.Remote.CopyDisable {
 		if local := min(l.pastLocalRetention(c), l.Floor()); local > goal {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"time"
 
 	"ottla/internal/config"
 	"ottla/internal/record"
@@ -287,4 +288,25 @@ func TestReadCommittedDuringAnEviction(t *testing.T) {
 		t.Errorf("%d bytes with the aborted transactions %v, %v", slice.Len(), aborted, err)
 	}
 	slice.Release()
+}
+
+func TestFutureTimestampKeepsNoSegmentOnDisk(t *testing.T) {
+	o, now := testOptions(vfs.OS{}), time.Now() // which knows the times of its files
+	o.Dirs, o.Now = []string{t.TempDir()}, func() time.Time { return now }
+	o.Default.Remote = config.TopicRemote{Enable: true, LocalRetentionMs: time.Hour.Milliseconds(), LocalRetentionBytes: -1}
+	m := openManager(t, o)
+	l := must(m.Create(TopicPartition{Topic: "t"}, o.Default, [16]byte{}))(t)
+	b := record.NewBuilder(record.BuilderOptions{})
+	b.Append(now.Add(100*time.Hour).UnixMilli(), nil, nil)
+	must(l.AppendAsLeader(must(b.Build())(t), AppendOptions{}))(t)
+	for _, want := range []int64{0, 1} {
+		must(m.CheckRetention())(t)
+		if got := l.Evictable(); got != want {
+			t.Errorf("%d is evictable, want %d", got, want)
+		}
+		now = now.Add(2 * time.Hour)
+	}
+	if err := m.Close(-1); err != nil {
+		t.Fatal(err)
+	}
 }

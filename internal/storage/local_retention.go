@@ -34,13 +34,25 @@ func (l *Log) pastDamagedSegment(base int64) int64 {
 // DiskNearlyFull tells whether a tiered log should give up its closed segments soon.
 func (l *Log) DiskNearlyFull() bool { return l.config.Load().Remote.Enable && l.dir.nearlyFull() }
 
+// pastLocalRetention judges a segment with a timestamp in the future by the time of its file. Otherwise
+// one record would keep all later segments on the disk.
 func (l *Log) pastLocalRetention(c *config.Topic) int64 {
-	return l.pastRetention(c.Remote.LocalRetentionMs, c.Remote.LocalRetentionBytes, l.env.nowMs())
+	ms, now := c.Remote.LocalRetentionMs, l.env.nowMs()
+	return l.pastRetention(c.Remote.LocalRetentionBytes, func(s *segment) (bool, error) {
+		if old, err := l.tooOld(s, ms, now); old || err != nil || ms < 0 {
+			return old, err
+		}
+		if largest, err := l.largest(s); err != nil || largest.Timestamp <= now {
+			return false, err
+		}
+		modified, known := l.lastModifiedMs(s)
+		return known && now-modified > ms, nil
+	})
 }
 
 // pastRetention returns the base of the first segment that a retention keeps, or math.MaxInt64 if it
 // does not even keep the active one.
-func (l *Log) pastRetention(ms, bytes, now int64) int64 {
+func (l *Log) pastRetention(bytes int64, tooOld func(*segment) (bool, error)) int64 {
 	excess := l.Size() - bytes
 	l.mu.Lock()
 	segments, first := l.segments, floor(l.segments, l.localStart())
@@ -49,7 +61,7 @@ func (l *Log) pastRetention(ms, bytes, now int64) int64 {
 		if excess -= l.sizeOf(s); i < first || bytes >= 0 && excess >= 0 {
 			continue
 		}
-		if old, _ := l.tooOld(s, ms, now); !old { // readers report the error
+		if old, _ := tooOld(s); !old { // readers report the error
 			return s.base
 		}
 	}
