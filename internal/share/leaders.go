@@ -76,8 +76,8 @@ func (f *Fetch) visitTime() time.Duration {
 // that has arrived in that slot. Such a fetch shows that the leader before has given none. The end of
 // a slot is left for its response to reach the client.
 //
-// Clocks that differ by more than that can let two leaders serve the member at once. No order depends on them.
-const slotTime, slotUsed = 150 * time.Millisecond, 100 * time.Millisecond
+// Clocks that differ by more than that, or a client that stalls for longer, can let two leaders serve the member at once. No order depends on them.
+const slotTime, slotUsed = 300 * time.Millisecond, 100 * time.Millisecond
 
 // slotStart returns when the slot of a leader begins, as the time after now. It is 0 or less during the slot's used part.
 func slotStart(member string, leader, leaders int, now time.Time) time.Duration {
