@@ -66,11 +66,23 @@ func (dg Diagnoser) group(ctx context.Context, g Group, lag *GroupLag) {
 		}
 		d.Result = diagnosis.OfGroup(known)
 	}
+	if d.Has(diagnosis.Unassigned) && len(g.Members) == 0 {
+		lag.Unassigned = uncommittedRecords(known.Partitions)
+	}
 	d.Events, d.WatchedSince = known.Events, cmp.Or(known.Since, d.WatchedSince)
 	lag.Diagnosed = d
 	if known.Lag != nil {
 		lag.History = known.Lag.Lag
 	}
+}
+
+func uncommittedRecords(partitions []diagnosis.Partition) (records int64) {
+	for _, p := range partitions {
+		if p.Committed == facts.Unknown {
+			records += max(0, p.End-p.Start)
+		}
+	}
+	return records
 }
 
 func groupOf(report *facts.Report, g Group, rows []PartitionLag) diagnosis.Group {

@@ -54,6 +54,9 @@ func (r *Result) denials(now time.Time, all []facts.Event, resourceType, name st
 	}
 }
 
+// isCreation is true for the denial that a client gets if it starts before its topic exists. It means nothing afterwards.
+func isCreation(e facts.Event) bool { return e.Right.Operation == "CREATE" }
+
 func (r *Result) denial(now time.Time, e facts.Event) {
 	if now.Sub(e.Time) > recent || IsTool(e.Client) {
 		return

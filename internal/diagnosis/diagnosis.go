@@ -76,6 +76,7 @@ const (
 	LocksExpired        Code = "locks_expired"
 	RecordsDropped      Code = "records_dropped"
 	PartitionsAdded     Code = "partitions_added"
+	BeyondEnd           Code = "beyond_end"
 	Omitted             Code = "omitted"
 )
 

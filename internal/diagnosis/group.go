@@ -76,6 +76,8 @@ func OfGroup(g Group) Result {
 		g.subscriptions(&r)
 		g.idleMembers(&r)
 		g.unassigned(&r)
+		g.neverAssigned(&r)
+		g.beyondEnd(&r)
 		g.openTransactions(&r)
 		g.stuck(&r, lag)
 		g.noCommits(&r)

@@ -507,3 +507,32 @@ func TestPartitionWithoutMember(t *testing.T) {
 	g.Events = []facts.Event{{Time: begin, Kind: facts.MemberJoined}}
 	expect(t, OfGroup(g), "(unassigned)", "")
 }
+
+func TestPartitionThatAnApplicationWithoutMembersDoesNotRead(t *testing.T) {
+	g := Group{Now: begin, Topics: []Topic{{Name: "orders"}}, Partitions: []Partition{
+		{GroupOffsets: facts.GroupOffsets{Topic: "orders", Committed: 9, End: 9}},
+		{GroupOffsets: facts.GroupOffsets{Topic: "orders", Partition: 1, Committed: facts.Unknown, End: 7}, Unread: begin.Add(-10 * time.Minute)},
+	}}
+	g.LastCommit = begin
+	expect(t, OfGroup(g), "(unassigned)", "Partition 1 of orders has 7 records, but the group commits only in other partitions.")
+	g.Topics[0].Events = []facts.Event{{Time: begin.Add(-time.Hour), Kind: facts.PartitionsAdded}}
+	expect(t, OfGroup(g), "unassigned", "")
+	g.LastCommit = begin.Add(-20 * time.Minute) // a job that has not run since
+	expect(t, OfGroup(g), "", "")
+}
+
+func TestOffsetBeyondTheEnd(t *testing.T) {
+	g := Group{Now: begin, Partitions: []Partition{{GroupOffsets: facts.GroupOffsets{Topic: "orders", Committed: 100, End: 39}}}}
+	expect(t, OfGroup(g), "beyond_end", "offset 100 in partition 0 of orders, which ends at offset 39.")
+	g.Partitions[0].End = facts.Unknown
+	expect(t, OfGroup(g), "", "")
+}
+
+func TestDeniedCreationEndsWithTheCreation(t *testing.T) {
+	denial := facts.Event{Time: begin, Client: facts.Client{ID: "early"}}
+	denial.Right.Operation, denial.Right.ResourceType, denial.Right.Resource = "CREATE", "TOPIC", "orders"
+	topic := Topic{Name: "orders", Now: begin, Denials: []facts.Event{denial}}
+	expect(t, OfTopic(topic), "denied", "CREATE")
+	topic.Partitions = []facts.Partition{{}}
+	expect(t, OfTopic(topic), "", "")
+}

@@ -48,11 +48,23 @@ func (g *Group) stuckKey(p Partition, b facts.Blocker) Diagnosis {
 		d.Remedy = "If the work should not take so long, read that worker's log."
 	default:
 		d.Message += fmt.Sprintf(" It has been delivered %s.", count(int(b.Deliveries), "time"))
-		if b.Deliveries >= 3 && g.finishesOthers(p, b) {
-			d.Remedy = "The workers finish other records, so they probably fail on this one. Make them handle or reject it. Otherwise its key goes on at share.delivery.count.limit."
-		}
+		d.Remedy = cmp.Or(g.blame(p, b), d.Remedy)
 	}
 	return d
+}
+
+// blame says whether the record or a worker fails, or nothing. One broken worker can get all deliveries, because it is always idle.
+func (g *Group) blame(p Partition, b facts.Blocker) string {
+	first := slices.IndexFunc(g.Members, func(m Member) bool { return m.ID == b.RetriedBy })
+	switch {
+	case b.Deliveries < 3 || !g.finishesOthers(p, b):
+	case b.SeveralMembers || len(g.Members) == 1:
+		return "The workers finish other records, so they probably fail on this one. If their logs confirm that, make them handle or reject it. " +
+			"Otherwise its key goes on at share.delivery.count.limit."
+	case first >= 0:
+		return fmt.Sprintf("Only %s has retried this record. Its log says whether it fails on this one, or on all records.", who(g.Members[first].Client))
+	}
+	return ""
 }
 
 // finishesOthers reports whether the group has finished all records but those of the blocker's key, or some during its retries.

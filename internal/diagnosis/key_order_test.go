@@ -53,7 +53,10 @@ func TestRecordIsBlamedOnlyWithEvidence(t *testing.T) {
 		KeyOrders: []facts.KeyOrder{{Topic: "jobs", Blockers: []facts.Blocker{{Offset: 17, Behind: 9, State: "available", Deliveries: 3, AgeMs: 90_000}}}},
 	}
 	expect(t, OfGroup(g), "key_stuck", "something that all records need")
-	g.Partitions[0].Done = 90
+	g.Partitions[0].Done, g.KeyOrders[0].Blockers[0].RetriedBy = 90, "b"
+	g.Members = []Member{{ID: "a"}, {ID: "b", Client: facts.Client{ID: "broken"}}}
+	expect(t, OfGroup(g), "key_stuck", "Only broken has retried this record")
+	g.KeyOrders[0].Blockers[0].SeveralMembers = true
 	expect(t, OfGroup(g), "key_stuck", "handle or reject it")
 	g.Events = []facts.Event{{Kind: facts.LocksExpired, First: begin, Time: begin, Records: 12}}
 	expect(t, OfGroup(g), "key_stuck (locks_expired)", "even if the work has succeeded. []")

@@ -157,3 +157,18 @@ func (g *Group) offsetsExpiring(r *Result) {
 		})
 	}
 }
+
+// beyondEnd finds an offset that the log has not reached.
+func (g *Group) beyondEnd(r *Result) {
+	ahead := filter(g.Partitions, func(p Partition) bool { return p.End != facts.Unknown && p.Committed > p.End && g.reads(p.Topic) })
+	if len(ahead) == 0 {
+		return
+	}
+	p := ahead[0]
+	r.add(Diagnosis{
+		Code:    BeyondEnd,
+		Message: fmt.Sprintf("The group has committed offset %d in partition %s, which ends at offset %d%s.", p.Committed, p, p.End, likewise(len(ahead)-1)),
+		Remedy: "A consumer that starts now follows auto.offset.reset, and one that starts later skips the records up to that offset. " +
+			"Correct the program that has committed it. Then stop the members, and set the offset with 'ottla group reset-offsets'.",
+	})
+}

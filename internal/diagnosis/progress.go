@@ -155,7 +155,10 @@ func (g *Group) standing(r *Result, standing []Partition) {
 			p, g.stood(p, g.progress(p).Waited), who(p.Owner.Client), count(p.End-p.Next(), "record"), likewise(len(standing)-1)),
 		Remedy: "The consumer is busy, hangs, or has stopped committing. Read its log.",
 	}
-	r.denials(g.Now, filter(g.Denials, func(e facts.Event) bool { return sameProgram(e.Client, p.Owner.Client) }), "Topic", p.Topic)
+	mayBeCause := func(e facts.Event) bool {
+		return sameProgram(e.Client, p.Owner.Client) && !isCreation(e) && g.Now.Sub(e.Time) <= g.progress(p).Waited+settled
+	}
+	r.denials(g.Now, filter(g.Denials, mayBeCause), "Topic", p.Topic)
 	switch _, at, known := g.reader(p); {
 	case known && g.Now.Sub(at.LastSeen) > settled:
 		d.Remedy = "The consumer has stopped fetching there. It has paused the partition, is busy, hangs, or cannot deserialize a record. Read its log."

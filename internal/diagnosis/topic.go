@@ -26,7 +26,7 @@ type Topic struct {
 
 // OfTopic diagnoses a topic.
 func OfTopic(t Topic) (r Result) {
-	r.denials(t.Now, t.Denials, "Topic", t.Name)
+	r.denials(t.Now, filter(t.Denials, func(e facts.Event) bool { return len(t.Partitions) == 0 || !isCreation(e) }), "Topic", t.Name)
 	for _, e := range slices.Backward(eventsAfter(t.Events, t.Now.Add(-recent), facts.Refused)) {
 		if e.Request == "Produce" {
 			r.refusedEvent(t.Now, e)

@@ -96,3 +96,34 @@ func (g *Group) isLeftBehind(p Partition, other facts.Progress) bool {
 	from := max(other.KeptUpSince, h.MovedAt, p.Unread.Unix())
 	return time.Duration(other.MovedAt-from)*time.Second >= max(2*time.Minute, 3*other.MovePause, 3*h.MovePause)
 }
+
+// CommitsWithoutMembers reports whether a group looks like that of a running application that assigns its partitions itself.
+func CommitsWithoutMembers(members int, lastCommit, now time.Time) bool {
+	return members == 0 && now.Sub(lastCommit) < recent
+}
+
+// neverAssigned finds the partitions that such an application has never read. That may be on purpose, unless they were added.
+func (g *Group) neverAssigned(r *Result) {
+	if !CommitsWithoutMembers(len(g.Members), g.LastCommit, g.Now) {
+		return
+	}
+	unread := filter(g.Partitions, func(p Partition) bool {
+		return p.Committed == facts.Unknown && p.End > p.Start && !p.Unread.IsZero() && g.LastCommit.Sub(p.Unread) >= settled
+	})
+	added := filter(unread, func(p Partition) bool {
+		events := eventsAfter(g.topic(p.Topic).Events, time.Time{}, facts.PartitionsAdded)
+		return len(events) > 0 && !events[0].Time.After(p.Unread) && g.LastCommit.Sub(p.Unread) >= recent
+	})
+	if len(added) > 0 {
+		unread = added
+	}
+	if len(unread) == 0 {
+		return
+	}
+	p := unread[0]
+	r.addOrNote(len(added) > 0, Diagnosis{
+		Code:    Unassigned,
+		Message: fmt.Sprintf("Partition %s has %s, but the group commits only in other partitions%s.", p, count(p.End-p.Start, "record"), likewise(len(unread)-1)),
+		Remedy:  "The group has no members, so the application assigns the partitions itself. If it is to read all partitions, let it look for added ones.",
+	})
+}

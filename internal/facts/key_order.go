@@ -26,6 +26,9 @@ type Blocker struct {
 	State      string `json:"state"`
 	Member     string `json:"member,omitempty"`
 	Deliveries int16  `json:"deliveries"`
+	// RetriedBy is the member to which this leader has first delivered the record again. SeveralMembers is true if others have followed.
+	RetriedBy      string `json:"retried_by,omitempty"`
+	SeveralMembers bool   `json:"several_members,omitempty"`
 	// AgeMs is the time since this leader first delivered the record, 0 if it has not.
 	AgeMs int64 `json:"age_ms"`
 	// Key is never sent by a leader. A client reads it from the topic, with its own rights.

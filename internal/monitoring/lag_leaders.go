@@ -52,7 +52,7 @@ func (h Logs) topicFacts(topics map[string]bool) facts.Report {
 	report := facts.Report{Topics: map[string]facts.Topic{}}
 	for name, detailed := range topics {
 		if detailed {
-			report.Topics[name] = facts.Topic{Events: h.eventsOf(activity.Topic(name), facts.TopicAutoCreated), Partitions: h.ledPartitions(name)}
+			report.Topics[name] = facts.Topic{Events: h.eventsOf(activity.Topic(name), facts.TopicAutoCreated, facts.PartitionsAdded), Partitions: h.ledPartitions(name)}
 		}
 	}
 	h.Activity.AddTopicClients(&report)

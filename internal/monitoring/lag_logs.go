@@ -68,7 +68,7 @@ func (all leaderLags) add(leader int32, l *GroupLag) {
 // Describe completes the lags of groups. The end of a log is its high watermark.
 func (h Logs) Describe(groups []Group) {
 	img, leaders := h.Image(), leaderLags{}
-	addUncommitted(img, groups)
+	addUncommitted(img, groups, h.Now())
 	for i := range groups {
 		for l := range groups[i].watched() {
 			if p := h.replicaInSync(l.Topic, l.Partition); p != nil {

@@ -3,7 +3,9 @@ package monitoring
 import (
 	"iter"
 	"slices"
+	"time"
 
+	"ottla/internal/diagnosis"
 	"ottla/internal/facts"
 	"ottla/internal/metadata"
 )
@@ -14,23 +16,35 @@ const maxUncommitted = 2000
 
 // addUncommitted adds the partitions that lack a commit, in the topics that the members of consumer groups read.
 // A consumer that fails on the first record of a partition would otherwise have no lag.
-func addUncommitted(img *metadata.Image, groups []Group) {
+func addUncommitted(img *metadata.Image, groups []Group, now time.Time) {
 	used := map[bool]int{}
 	for i := range groups {
-		if g := &groups[i]; len(g.Topics) > 0 && !g.Share && g.Omitted == 0 {
+		g := &groups[i]
+		if topics := g.readTopics(now); len(topics) > 0 && !g.Share && g.Omitted == 0 {
 			hasCommits := len(g.Partitions) > 0
-			g.addUncommitted(img, maxUncommitted-used[hasCommits])
+			g.addUncommitted(img, topics, maxUncommitted-used[hasCommits])
 			used[hasCommits] += len(g.uncommitted)
 		}
 	}
 }
 
-func (g *Group) addUncommitted(img *metadata.Image, limit int) {
+// readTopics also has the topics of a running application that assigns its partitions itself.
+func (g *Group) readTopics(now time.Time) (topics []string) {
+	if !diagnosis.CommitsWithoutMembers(g.Members, g.State.Facts.LastCommit, now) {
+		return g.Topics
+	}
+	for _, l := range g.Partitions {
+		topics = append(topics, l.Topic)
+	}
+	return slices.Compact(topics)
+}
+
+func (g *Group) addUncommitted(img *metadata.Image, topics []string, limit int) {
 	committed := map[string][]int32{}
 	for _, l := range g.Partitions {
 		committed[l.Topic] = append(committed[l.Topic], l.Partition)
 	}
-	for _, name := range g.Topics {
+	for _, name := range topics {
 		topic := img.TopicByName(name)
 		if topic == nil {
 			continue

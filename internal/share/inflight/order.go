@@ -1,6 +1,7 @@
 package inflight
 
 import (
+	"cmp"
 	"iter"
 	"sort"
 	"time"
@@ -29,10 +30,26 @@ type order struct {
 	unread int64
 	// acquired counts the deliveries, and polls the fetches that got some.
 	acquired, polls uint64
+	// retries has the first records of queues that were delivered again, by offset.
+	retries map[int64]retries
 
 	// start and stored are the state at the share coordinator, or a part of it.
 	start  int64
 	stored []Batch
+}
+
+// retries says who has got a record after its first delivery: member at first, and others too if several is set.
+type retries struct {
+	member  string
+	several bool
+}
+
+func (o *order) noteRetry(offset int64, member string) {
+	if o.retries == nil {
+		o.retries = map[int64]retries{}
+	}
+	first := cmp.Or(o.retries[offset].member, member)
+	o.retries[offset] = retries{first, o.retries[offset].several || member != first}
 }
 
 // queue has the unfinished records of one key. A record without a key has a queue of its own.
@@ -102,6 +119,7 @@ func (o *order) nextUnfinished(offset int64) int64 {
 func (o *order) advance(q *queue) {
 	o.firsts.Delete(q.offsets[0])
 	for len(q.offsets) > 0 && o.nextUnfinished(q.offsets[0]) > q.offsets[0] {
+		delete(o.retries, q.offsets[0])
 		q.offsets, q.delivered = q.offsets[1:], 0
 		o.records--
 	}

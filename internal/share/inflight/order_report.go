@@ -61,6 +61,7 @@ func (w *Window) blocker(q *queue, now time.Duration) facts.Blocker {
 		return facts.Blocker{}
 	}
 	b := facts.Blocker{Offset: q.offsets[0], Behind: int64(len(q.offsets) - 1), State: stateNames[r.State], Member: r.member, Deliveries: r.Deliveries}
+	b.RetriedBy, b.SeveralMembers = w.order.retries[b.Offset].member, w.order.retries[b.Offset].several
 	if q.delivered != 0 {
 		b.AgeMs = (now - q.delivered).Milliseconds()
 	}

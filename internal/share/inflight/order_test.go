@@ -345,3 +345,19 @@ func TestKeyOrder(t *testing.T) {
 		t.Error("the limit is reached, although the log has no further record")
 	}
 }
+
+func TestKeyOrderTellsWhoHasRetried(t *testing.T) {
+	w := orderedWindow(1, "aa")
+	w.Rules.DeliveryLimit = 10
+	for i, member := range []string{"m", "n", "n", "m"} {
+		w.AcquireRecord(&Acquisition{Member: member, Deadline: time.Hour}, 0, time.Second)
+		w.ReleaseAll(member)
+		if b := w.KeyOrder(2, 0).Blockers[0]; (b.RetriedBy == "n") != (i > 0) || b.SeveralMembers != (i == 3) {
+			t.Errorf("after %d deliveries: %+v", i+1, b)
+		}
+	}
+	w.Stored(1, nil)
+	if len(w.order.retries) > 0 {
+		t.Errorf("%v is left of a finished record", w.order.retries)
+	}
+}

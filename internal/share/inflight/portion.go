@@ -109,6 +109,9 @@ func (w *Window) AcquireRecord(a *Acquisition, offset int64, now time.Duration) 
 		o.polls++
 	}
 	a.lock(r)
+	if r.Deliveries > 1 {
+		o.noteRetry(offset, a.Member)
+	}
 	q, _ := o.firsts.Get(offset)
 	o.acquired++
 	if q.served = o.acquired; q.delivered == 0 {
