@@ -60,7 +60,7 @@ func (w *world) measure(f figures) figures {
 }
 
 // storedBudgets count what outlives the requests of clients.
-var storedBudgets = regexp.MustCompile(`^ottla_budget_used\{budget="(activity|groups|group_configs|transactional_ids|share_states|share_memory|schemas|parsed_schemas|segments|partitions)".* (\S+)\n`)
+var storedBudgets = regexp.MustCompile(`^ottla_budget_used\{budget="(activity|groups|group_configs|transactional_ids|share_states|share_memory|schemas|parsed_schemas|partitions)".* (\S+)\n`)
 
 func addMetrics(f figures, text string) {
 	for line := range strings.Lines(text) {

@@ -92,6 +92,8 @@ func commonSettings(m *machine, id, nodes int) map[string]string {
 		// Few partitions and small fixed files save CPU time, and let small growth show.
 		"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3", "share.coordinator.state.topic.num.partitions": "3",
 		"ottla.journal.bytes": "262144", "ottla.disk.reserve.bytes": "0", "log.cleaner.dedupe.buffer.size": "2097152",
+		// With the default, the segments of _schemas would wait for months, and the number of files would swing as slowly.
+		"log.cleaner.min.cleanable.ratio": "0.1",
 	}
 }
 

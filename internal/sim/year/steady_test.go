@@ -19,7 +19,7 @@ import (
 
 // The topics that live all year.
 const (
-	events   = "events"   // with the default retention
+	events   = "events"   // with the default retention; node 1 leads its partition 0
 	archive  = "archive"  // tiered
 	sessions = "sessions" // compacted; each key is deleted after a day
 	profiles = "profiles" // compacted and tiered
@@ -29,7 +29,7 @@ const (
 func (w *world) setUp() {
 	tiered := "--config remote.storage.enable=true --config local.retention.ms=" + milliseconds(day)
 	const compacted = "--config cleanup.policy=compact"
-	w.main.ottla("topic create %s --partitions 2", events)
+	w.main.ottla("topic create %s --replica-assignment 1:2:3,2:3:1", events)
 	w.main.ottla("topic create %s %s --config retention.ms=%s", archive, tiered, milliseconds(2*week))
 	w.main.ottla("topic create %s %s %s", profiles, compacted, tiered)
 	w.main.ottla("topic create %s %s %s", sessions, results, compacted)

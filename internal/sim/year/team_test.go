@@ -68,10 +68,10 @@ func (t team) work() {
 	t.run("share", share, kgo.ShareGroup(t.name+".share"), kgo.ConsumeTopics(t.name))
 	t.run("streams", t.runStreams)
 	t.run("simple", func(ctx context.Context, cl *kgo.Client) error { return commit(ctx, cl, t.name+".simple") })
-	for i := range 3 {
+	for i := range 3 { // they write to node 1, where no restart ends their series
 		t.run(fmt.Sprint("producer", i), func(ctx context.Context, cl *kgo.Client) error {
 			return cl.ProduceSync(ctx, &kgo.Record{Topic: events, Value: []byte(t.name)}).FirstErr()
-		})
+		}, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
 }
 
