@@ -23,6 +23,8 @@ var explanations = []explanation{
 	{Rebalancing, []Code{Stuck, KeyStuck}, false, "The members probably leave or lose their partitions before they finish. Read their logs."},
 	{Refused, []Code{Stuck, NoCommits}, false, "The refused requests may be the cause. Read the consumer's log."},
 	{RecordsDropped, []Code{KeyStuck}, false, "Other records have failed too. Read the workers' logs."},
+	{RecordsDropped, []Code{FallingBehind}, false, "Records fail, and their retries take time. Read the logs of all workers, because one broken worker can cause that."},
+	{KeyStuck, []Code{FallingBehind}, false, "A record holds back its key, so look at that first."},
 	{OffsetsExpired, []Code{NoCommits}, false, "The group has none because its offsets have expired."},
 	{SlowPoll, []Code{NoCommits}, true, ""},
 	{Rebalancing, []Code{NoCommits}, true, ""},

@@ -108,6 +108,15 @@ func TestHealthyGroups(t *testing.T) {
 				a.Topics[0].Open = map[int32]OpenTxn{0: {First: first, End: first + 5, LastWrite: a.Now}}
 			})
 		},
+		"offsets that are stored elsewhere, after earlier commits": func(a *application) {
+			a.join("one")
+			a.run(5*time.Minute, a.keepUp)
+			a.run(time.Hour, func() {
+				a.write(20)
+				end := a.Partitions[0].End
+				a.fetches(facts.Position{Offset: end, LastSeen: a.Now}, facts.Position{Partition: 1, Offset: end, LastSeen: a.Now})
+			})
+		},
 		"a standby":                    func(a *application) { joinAll(a, "one", "two", "three"); a.run(time.Hour, a.keepUp) },
 		"two listeners with one group": func(a *application) { a.join("one", "orders"); a.join("two", "mails"); a.run(time.Hour, a.keepUp) },
 		"autoscaling": func(a *application) {

@@ -104,7 +104,7 @@ func (g *Group) unassigned(r *Result) {
 	r.addOrNote(waits && len(changes) == 0 && !g.Since.IsZero(), Diagnosis{
 		Code:    Unassigned,
 		Message: fmt.Sprintf("Partition %s has %s, but no member%s.", p, count(p.End-p.Next(), "unread record"), likewise(len(orphans)-1)),
-		Remedy: "The members have probably not noticed that partitions were added. They do after metadata.max.age.ms (topic.metadata.refresh.interval.ms in librdkafka), " +
-			"or a restart. With auto.offset.reset=latest they then skip these records.",
+		Remedy: "The members have probably not noticed that partitions were added. They should after metadata.max.age.ms (topic.metadata.refresh.interval.ms in librdkafka). " +
+			"If that has passed, restart them: the member that assigns may not watch this topic. With auto.offset.reset=latest they then skip these records.",
 	})
 }

@@ -142,9 +142,17 @@ func (g *Group) mayStand(p Partition) time.Duration {
 	return limit
 }
 
+// readsOn reports whether the owner of a partition keeps fetching, away from a committed offset that stands still.
+// It may replay records, or store its offsets elsewhere.
+func (g *Group) readsOn(p Partition) bool {
+	_, at, known := g.reader(p)
+	fetches := known && g.Now.Sub(at.LastSeen) < recent && g.Now.Sub(at.LastRepeat) >= settled
+	return fetches && at.Offset != p.Next() && p.Lag() > 1 && g.progress(p).Waited >= 2*settled
+}
+
 // standing describes the partition that has stood for longest.
 func (g *Group) standing(r *Result, standing []Partition) {
-	overdue := filter(standing, func(p Partition) bool { return g.progress(p).Waited >= g.mayStand(p) })
+	overdue := filter(standing, func(p Partition) bool { return g.progress(p).Waited >= g.mayStand(p) && !g.readsOn(p) })
 	if len(overdue) > 0 {
 		standing = overdue
 	}
@@ -162,6 +170,8 @@ func (g *Group) standing(r *Result, standing []Partition) {
 	switch _, at, known := g.reader(p); {
 	case known && g.Now.Sub(at.LastSeen) > settled:
 		d.Remedy = "The consumer has stopped fetching there. It has paused the partition, is busy, hangs, or cannot deserialize a record. Read its log."
+	case g.readsOn(p):
+		d.Remedy = "The consumer goes on fetching. Unless it replays records or stores its offsets itself, it has stopped committing. Read its log."
 	case p.Lag() == 1:
 		d.Remedy = "The consumer probably commits the offset of its last record instead of the next offset, or has not finished that record."
 	}
@@ -212,7 +222,7 @@ func showRecord(p Partition, offset int64) []string {
 func (g *Group) pace(r *Result, t trend) {
 	behind := filter(g.Partitions, func(p Partition) bool {
 		_, blocked := g.blocker(p)
-		return p.hasUnread() && !blocked && (p.Owner != nil || len(g.Members) == 0) && !g.progress(p).KeptUp
+		return p.hasUnread() && !blocked && (p.Owner != nil || len(g.Members) == 0) && !g.progress(p).KeptUp && !g.readsOn(p)
 	})
 	if len(behind) == 0 || t.span == 0 {
 		return
