@@ -67,21 +67,18 @@ func TestYear(t *testing.T) {
 	// The heap is small and little runs at once, so collections and idle threads would take much of the CPU time.
 	defer debug.SetGCPercent(debug.SetGCPercent(800))
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	var thirds [3]figures
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dir)
+		var thirds [3]figures
 		for i := range thirds {
 			thirds[i] = w.liveThird(*days / 3)
 			t.Logf("day %d, after %.0f s of CPU", w.today, cpuTime().Seconds())
 		}
+		t.Logf("the figures after each third:\n%s", table(thirds))
+		for _, err := range judge(thirds, *days/3, mayGrow) {
+			t.Error(err)
+		}
 	})
-	if thirds[2] == nil {
-		return
-	}
-	t.Logf("the figures after each third:\n%s", table(thirds))
-	for _, err := range judge(thirds, *days/3, mayGrow) {
-		t.Error(err)
-	}
 }
 
 func newWorld(t *testing.T, dir string) *world {
