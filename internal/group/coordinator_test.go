@@ -647,7 +647,7 @@ func TestMetricsListGroupsWithMembersFirst(t *testing.T) {
 		}
 		few, omitted := s.Metrics(s.Context(), 3)
 		got := fmt.Sprint(few)
-		if !strings.Contains(got, "{live-a 1 [{t 0 7 true 0}] 0 [t]}") || !strings.Contains(got, "{live-b 1 [{t 0 7 true 0}] 0 [t]}") || len(few) != 3 || omitted != 9 {
+		if !strings.Contains(got, "{live-a 1 [{t 0 7 true 0}] 0 [t] ") || !strings.Contains(got, "{live-b 1 [{t 0 7 true 0}] 0 [t] ") || len(few) != 3 || omitted != 9 {
 			t.Errorf("%s and %d more", got, omitted)
 		}
 	})
