@@ -21,6 +21,7 @@ var undrawnCommands = map[string]string{
 	"it mends a fault, and only the simulator has those": `bucket adopt, bucket check, bucket delete, bucket repair, cluster elect,
 		quorum recover, txn abort`,
 	"it moves replicas as broker drain does":       "broker add, cluster balance, cluster reassign, topic alter",
+	"the application's groups all exist":           "group prune-configs",
 	"it writes tombstones as the application does": "topic erase-key",
 	"no application sees it":                       "client subscribe, client unsubscribe, cluster upgrade, quorum add, quorum remove, quorum unregister",
 }
