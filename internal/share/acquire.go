@@ -110,7 +110,7 @@ func (s source) acquire(f *Fetch) error {
 	return s.readLog(f, max(0, f.limits.MaxBytes-f.bytes), func(from int64, read *replica.Read) error {
 		limit := s.timeLimit()
 		a := inflight.Acquisition{
-			Member: f.session.member.ID, Deadline: s.lockDeadline(s.m.options.Elapsed()),
+			Member: f.session.member.ID, Deadline: s.lockDeadline(s.m.options.Elapsed(), f.extraLock),
 			MaxRecords: f.limits.MaxRecords - f.records, Exact: f.limits.Exact, BatchSize: f.limits.BatchSize,
 		}
 		var regions []Region

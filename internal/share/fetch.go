@@ -53,6 +53,8 @@ type Fetch struct {
 	work    int64            // see survey
 	portion inflight.Portion // of the source that is being read, if that keeps keys in order
 	slices  []*storage.Slice
+	// extraLock is added to the lock of the group. See inflight.Pace.Lock.
+	extraLock time.Duration
 	// unfinished is a source that had records at the last try, but gave none.
 	unfinished *partition
 	// evictedBytes is the size of the slices from the bucket.
@@ -206,7 +208,7 @@ func (f *Fetch) try(minBytes int) bool {
 		}
 	}
 	if f.records > 0 && f.request.Config.OrderByKey {
-		s.notePoll(f.records)
+		s.notePoll(f.records, f.request.Config.LockDuration+f.extraLock)
 	}
 	return f.records > 0 || f.failed
 }

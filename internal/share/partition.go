@@ -216,8 +216,8 @@ func (p *partition) configure() {
 
 // lockDeadline returns the deadline of a lock that begins now. The timer fires
 // by then.
-func (p *partition) lockDeadline(now time.Duration) time.Duration {
-	deadline := now + p.config.LockDuration
+func (p *partition) lockDeadline(now, extra time.Duration) time.Duration {
+	deadline := now + p.config.LockDuration + extra
 	p.expireBy(deadline, now)
 	return deadline
 }
@@ -346,7 +346,7 @@ func (p *partition) acknowledge(s *session, acks []inflight.Ack) (w *write, err 
 			err = protocol.Errorf(protocol.InvalidRecordState, "Offset %d is done.", acks[0].First)
 			return
 		}
-		if err = p.window.Acknowledge(s.member.ID, acks, now, p.lockDeadline(now)); err != nil {
+		if err = p.window.Acknowledge(s.member.ID, acks, now, p.lockDeadline(now, 0)); err != nil {
 			return
 		}
 		if p.config.Backoff > 0 {

@@ -30,9 +30,9 @@ type polls struct {
 }
 
 // notePoll follows a fetch that has acquired records. The caller holds mu.
-func (s *session) notePoll(records int64) {
+func (s *session) notePoll(records int64, lock time.Duration) {
 	s.polls.count, s.polls.at = s.polls.count+1, s.m.options.Elapsed()
-	s.polls.pace.Acquired(records, s.polls.at)
+	s.polls.pace.Acquired(records, s.polls.at, lock)
 }
 
 // noteFinished follows the acknowledgements of a request. The caller holds mu.
@@ -49,7 +49,7 @@ func (s *session) noteFinished(lock time.Duration) {
 	s.polls.pace.Holds(held, s.m.options.Elapsed(), lock)
 }
 
-// fitMember limits the records and the wait of a fetch. It reports false if the fetch must not acquire.
+// fitMember chooses the records, the lock and the wait of a fetch. It reports false if the fetch must not acquire.
 // A detached fetch has no past, and its caller has chosen the size.
 func (f *Fetch) fitMember(ctx context.Context, arrived time.Time) bool {
 	s, lock := f.session, f.request.Config.LockDuration
@@ -59,8 +59,10 @@ func (f *Fetch) fitMember(ctx context.Context, arrived time.Time) bool {
 	s.mu.Lock()
 	polls := s.polls
 	s.mu.Unlock()
+	leaders := f.leaders()
 	if !polls.renews {
 		f.limits.MaxRecords = min(f.limits.MaxRecords, polls.pace.Limit(lock))
+		f.extraLock = polls.pace.Lock(f.limits.MaxRecords, f.limits.Asking == AllAlways && len(leaders) > 1, lock) - lock
 	}
 	if polls.pace.Busy() {
 		// Rule 1. The wait grows with the time that the member has worked, so that long work causes few empty fetches.
@@ -68,7 +70,7 @@ func (f *Fetch) fitMember(ctx context.Context, arrived time.Time) bool {
 		f.limits.MaxWait = min(f.limits.MaxWait, max(shortest, (s.m.options.Elapsed()-polls.at)/4))
 		f.ahead = !polls.renews
 	}
-	switch leaders := f.leaders(); {
+	switch {
 	case len(leaders) < 2:
 	case f.limits.Asking == InSequence:
 		f.limits.MaxWait = min(f.limits.MaxWait, f.visitTime())

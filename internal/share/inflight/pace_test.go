@@ -14,13 +14,15 @@ const testLock = 30 * time.Second
 type pacedWorker struct {
 	pace Pace
 	now  time.Duration
+	// lock is that of the last poll.
+	lock time.Duration
 }
 
 // poll finishes one poll of at most so many records, in the time that work returns for its size.
 func (w *pacedWorker) poll(free int64, work func(records int64) time.Duration) (records int64, took time.Duration) {
 	records = min(500, free, w.pace.Limit(testLock))
-	took = work(records)
-	w.pace.Acquired(records, w.now)
+	took, w.lock = work(records), w.pace.Lock(min(500, w.pace.Limit(testLock)), false, testLock)
+	w.pace.Acquired(records, w.now, w.lock)
 	w.now += took
 	w.pace.Holds(0, w.now, testLock)
 	return records, took
@@ -42,6 +44,11 @@ func allAtOnce(took time.Duration) func(int64) time.Duration {
 	return func(int64) time.Duration { return took }
 }
 
+// inThreads is a pool that processes so many records at once.
+func inThreads(threads int64, each time.Duration) func(int64) time.Duration {
+	return func(records int64) time.Duration { return time.Duration((records+threads-1)/threads) * each }
+}
+
 func TestPaceSizes(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -52,9 +59,12 @@ func TestPaceSizes(t *testing.T) {
 		{"10 ms", oneByOne(10 * time.Millisecond), []int64{1, 2, 4, 8, 16, 32, 50, 50}},
 		{"200 ms", oneByOne(200 * time.Millisecond), []int64{1, 2, 2, 2}},
 		{"5 s", oneByOne(5 * time.Second), []int64{1, 2, 1, 1, 1}},
-		{"10 s", oneByOne(10 * time.Second), append([]int64{1, 2}, slices.Repeat([]int64{1}, 2*pollsPerTrial)...)},
+		{"10 s", oneByOne(10 * time.Second), slices.Concat([]int64{1, 2}, slices.Repeat([]int64{1}, pollsPerTrial-2), []int64{2, 1, 1})},
 		{"12 s for any number", allAtOnce(12 * time.Second), []int64{1, 2, 4, 8, 16, 32, 64, 128, 256, 500, 500}},
-		{"20 s", oneByOne(20 * time.Second), []int64{1, 1, 1}},
+		{"20 s", oneByOne(20 * time.Second), []int64{1, 2, 1, 1, 1}},
+		{"29 s for any number", allAtOnce(29 * time.Second), append([]int64{1, 2, 4, 8, 16, 32, 64, 128, 256}, slices.Repeat([]int64{500}, 3*pollsPerTrial)...)},
+		{"20 s in 8 threads", inThreads(8, 20*time.Second), []int64{1, 2, 4, 8, 16, 8, 8, 8}},
+		{"2 s in 4 threads", inThreads(4, 2*time.Second), []int64{1, 2, 4, 8, 4, 4, 4}},
 		{"5 s for any number", allAtOnce(5 * time.Second), []int64{1, 2, 4, 8, 16, 32, 64, 128, 256, 500, 500}},
 	} {
 		if got := new(pacedWorker).sizes(len(c.want), c.work); !slices.Equal(got, c.want) {
@@ -83,7 +93,7 @@ func TestPaceKeepsPollsWithinTheLock(t *testing.T) {
 				allowed := min(500, w.pace.Limit(testLock))
 				records, took := w.poll(free, work)
 				sudden := i == 0 && each > 3*before/2 && time.Duration(allowed)*before <= 4*max(shortPoll, before)
-				if took >= testLock && !sudden || i > 0 && records > 1 && took > 9*testLock/10 {
+				if took >= w.lock && !sudden || i > 0 && records > 1 && took > 9*w.lock/10 {
 					t.Fatalf("seed %d: poll %d after a change from %v to %v has %d records, and takes %v", seed, i, before, each, records, took)
 				}
 				if i >= 40 {
@@ -96,6 +106,61 @@ func TestPaceKeepsPollsWithinTheLock(t *testing.T) {
 			}
 			before = each
 		}
+	}
+}
+
+// A worker that hangs must not keep its keys longer than the config says, except in a poll that grows.
+func TestOnlyASlowPollThatGrowsHasALongerLock(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		work func(int64) time.Duration
+		want []int
+	}{
+		{"10 ms", oneByOne(10 * time.Millisecond), nil},
+		{"5 s", oneByOne(5 * time.Second), nil},
+		{"20 s", oneByOne(20 * time.Second), []int{1, pollsPerTrial}},
+		{"5 s for any number", allAtOnce(5 * time.Second), nil},
+		{"20 s for any number", allAtOnce(20 * time.Second), []int{1, 2, 3, 4, 5, 6, 7, 8, 9}},
+	} {
+		var longer []int
+		w := new(pacedWorker)
+		for i := range 2 * pollsPerTrial {
+			if w.poll(500, c.work); w.lock != testLock {
+				longer = append(longer, i)
+			}
+		}
+		if !slices.Equal(longer, c.want) {
+			t.Errorf("%s: the polls %v have a longer lock, want %v", c.name, longer, c.want)
+		}
+	}
+}
+
+// Uneven work can make two records look as quick as one. That must stay rare, and must not stop a member that does process them at once.
+func TestPaceOfSlowAndUnevenWork(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 0))
+	each := func() time.Duration { return 8*time.Second + time.Duration(r.Int64N(int64(12*time.Second))) }
+	run := func(add func(a, b time.Duration) time.Duration) (processed, done int64) {
+		for range 20 {
+			w := new(pacedWorker)
+			for range 200 {
+				records, took := w.poll(500, func(records int64) (took time.Duration) {
+					for range records {
+						took = add(took, each())
+					}
+					return took
+				})
+				if processed += records; took < w.lock {
+					done += records
+				}
+			}
+		}
+		return processed, done
+	}
+	if processed, done := run(func(a, b time.Duration) time.Duration { return a + b }); processed > done*102/100 {
+		t.Errorf("one by one, %d records are processed and %d done", processed, done)
+	}
+	if processed, done := run(func(a, b time.Duration) time.Duration { return max(a, b) }); processed != done || done < 20*200*400 {
+		t.Errorf("at once, %d records are processed and %d done", processed, done)
 	}
 }
 
@@ -133,13 +198,13 @@ func TestPaceOfAMemberThatFetchesAhead(t *testing.T) {
 	}{{10 * time.Millisecond, 50, true}, {4 * time.Second, 1, true}, {7 * time.Second, 1, false}, {8 * time.Second, 0, false}} {
 		w := new(pacedWorker)
 		w.sizes(10, oneByOne(c.each))
-		w.pace.Acquired(w.pace.Limit(testLock), w.now)
+		w.pace.Acquired(w.pace.Limit(testLock), w.now, testLock)
 		if ahead, fits := w.pace.Limit(testLock), w.pace.Fits(3, testLock); ahead != c.ahead || fits != c.fitsThreeOnce {
 			t.Errorf("with %v for a record, %d are fetched ahead, and three polls fit: %t", c.each, ahead, fits)
 		}
 	}
 	var unknown Pace
-	unknown.Acquired(1, 0)
+	unknown.Acquired(1, 0, testLock)
 	if unknown.Limit(testLock) != 0 || unknown.Fits(2, testLock) {
 		t.Error("a member gets a second poll before it has finished its first")
 	}
@@ -148,14 +213,14 @@ func TestPaceOfAMemberThatFetchesAhead(t *testing.T) {
 // The records of a poll may be acknowledged one by one, and after the next poll has begun.
 func TestPaceLearnsFromWholePolls(t *testing.T) {
 	var p Pace
-	p.Acquired(4, 0)
-	p.Acquired(4, time.Second)
+	p.Acquired(4, 0, testLock)
+	p.Acquired(4, time.Second, testLock)
 	p.Holds(5, 2*time.Second, testLock)
-	if p.records != 0 {
-		t.Errorf("%d records count as finished", p.records)
+	if p.last.records != 0 {
+		t.Errorf("%d records count as finished", p.last.records)
 	}
 	p.Holds(3, 3*time.Second, testLock)
-	if p.records != 4 || p.took != 3*time.Second || len(p.open) != 1 {
+	if p.last != (poll{4, 3 * time.Second}) || len(p.open) != 1 {
 		t.Errorf("%+v", p)
 	}
 }
