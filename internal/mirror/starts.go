@@ -10,9 +10,11 @@ package mirror
 // when all topics and groups have what the source had when it was seen. A failover before that still finds the records.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -91,12 +93,14 @@ func (s *syncer) followStarts(ctx context.Context, v view, src *source, groups *
 		t := status.Topic(name)
 		for i := 0; t != nil && i < len(t.Partitions); i++ {
 			p := &t.Partitions[i]
-			done := doneBefore(name, v.notes[name], p, groups)
-			if !p.Matches || done <= p.Start {
+			if !p.Matches || p.SourceStart <= p.Start || !v.notes[name].onlyTrimmed(name) {
 				continue
 			}
-			s.trims = append(s.trims, trimTask(name, p, done, obstacle))
-			if wait == nil {
+			done, held := doneBefore(name, v.notes[name], p, groups)
+			if !v.keepsLess(name) { // otherwise the retention here limits the topic
+				s.trims = append(s.trims, trimTask(name, p, cmp.Or(held, obstacle)))
+			}
+			if wait == nil && done > p.Start {
 				s.seen.requests = append(s.seen.requests, startRequest{Topic: name, TopicID: v.topic(name).ID, Partition: p.Partition, Start: done})
 			}
 		}
@@ -131,8 +135,8 @@ func (s *syncer) awaits(ctx context.Context, src *source, status *link.Status, a
 	return err
 }
 
-func trimTask(topic string, p *link.Partition, done int64, obstacle error) overdue.Task {
-	t := overdue.Task{Key: overdue.Key{Work: overdue.Trim, Topic: topic, Partition: p.Partition}, At: p.Start, Goal: done}
+func trimTask(topic string, p *link.Partition, obstacle error) overdue.Task {
+	t := overdue.Task{Key: overdue.Key{Work: overdue.Trim, Topic: topic, Partition: p.Partition}, At: p.Start, Goal: p.SourceStart}
 	if obstacle != nil {
 		t.Reason = protocol.Cut(obstacle.Error(), maxProblem)
 	}
@@ -149,25 +153,36 @@ func (s *Service) Due() (tasks []overdue.Task) {
 	return tasks
 }
 
-// doneBefore returns the offset before which the source is done with a partition, or 0. A name alone deletes
-// nothing: a repartition topic must also lack a retention, and each of its groups must have passed the records.
-func doneBefore(topic string, n *note, p *link.Partition, groups *sourceGroups) int64 {
+// onlyTrimmed tells whether the copy of a topic would grow for ever unless its start followed the source's.
+// A name alone deletes nothing: a repartition topic must also lack a retention.
+func (n *note) onlyTrimmed(topic string) bool {
+	ms, bytes := n.retention()
+	return n.delays() || n.deletesDone(topic) && ms < 0 && bytes < 0
+}
+
+// doneBefore returns the offset before which the source is done with a partition of such a topic. Each group of
+// a repartition topic must have passed the records. held says why the offset is below the source's start.
+func doneBefore(topic string, n *note, p *link.Partition, groups *sourceGroups) (done int64, held error) {
+	const remedy = " (if they may go, set retention.ms on the topic here)"
 	if n.delays() {
-		return p.SourceStart
+		return p.SourceStart, nil
 	}
-	if ms, bytes := n.retention(); !n.deletesDone(topic) || ms >= 0 || bytes >= 0 || !groups.complete() {
-		return 0
+	if !groups.complete() {
+		return 0, errors.New("some groups of the source cannot be read (see 'ottla mirror status')")
 	}
-	var committed []int64
-	for _, g := range groups.offsets {
-		if at, has := g.Topics[topic][p.Partition]; has {
-			committed = append(committed, at.Offset)
+	slowest := ""
+	for _, name := range slices.Sorted(maps.Keys(groups.offsets)) {
+		if at, has := groups.offsets[name].Topics[topic][p.Partition]; has && (slowest == "" || at.Offset < done) {
+			slowest, done = name, at.Offset
 		}
 	}
-	if len(committed) == 0 {
-		return 0
+	switch {
+	case slowest == "":
+		return 0, errors.New("no group that the mirror follows has read its records" + remedy)
+	case done < p.SourceStart:
+		return done, fmt.Errorf("the group %s has not read its records"+remedy, slowest)
 	}
-	return min(p.SourceStart, slices.Min(committed))
+	return p.SourceStart, nil
 }
 
 // takeDelayStarts is the last step of a planned promotion. So no record is delivered that the source has withdrawn.

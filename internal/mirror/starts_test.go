@@ -3,11 +3,14 @@ package mirror
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
+	"ottla/internal/service"
 )
 
 // The source begins at offset 5.
@@ -37,8 +40,45 @@ func TestWhatAStandbyTrims(t *testing.T) {
 		for i, offset := range c.committed {
 			groups.offsets.Set(fmt.Sprint(i), false, c.topic, 0, link.Position{Offset: offset})
 		}
-		if got := doneBefore(c.topic, &note{Configs: c.configs}, &link.Partition{SourceStart: 5}, groups); got != c.want {
+		var got int64
+		if n := (&note{Configs: c.configs}); n.onlyTrimmed(c.topic) {
+			var held error
+			if got, held = doneBefore(c.topic, n, &link.Partition{SourceStart: 5}, groups); (held != nil) != (got < 5) {
+				t.Errorf("%s: it is trimmed to %d, and the reason for that is: %v", name, got, held)
+			}
+		}
+		if got != c.want {
 			t.Errorf("%s: it is trimmed to %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+// The source begins at offset 5, and this cluster at 0.
+func TestARepartitionTopicThatCannotBeTrimmedIsDue(t *testing.T) {
+	const name = "a-repartition"
+	for _, c := range []struct {
+		committed         int64
+		retention, reason string
+	}{
+		{-1, "-1", "no group that the mirror follows"},
+		{0, "-1", "the group app has not read"},
+		{-1, "1000", ""},
+	} {
+		records := []metadata.Message{&metadata.TopicRecord{Name: name, TopicID: topicID}, partitionRecord(0)}
+		for key, value := range map[string]string{config.MirrorName: "m", config.MirrorState: string(config.Mirroring), "retention.ms": c.retention} {
+			records = append(records, &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: name, Name: key, Value: &value})
+		}
+		notes := map[string]*note{name: {Configs: map[string]string{"retention.ms": "-1"}}}
+		v := view{&state{notes: notes, names: []string{name}}, "m", metadata.Empty()}.with(t, records...)
+		status, groups := statusWith(link.Partition{SourceStart: 5, Matches: true}), &sourceGroups{offsets: link.Groups{}}
+		if status.Topics[0].Name = name; c.committed >= 0 {
+			groups.offsets.Set("app", false, name, 0, link.Position{Offset: c.committed})
+		}
+		s := &syncer{mirror: &mirror{Service: &Service{host: service.Host{Now: time.Now}}}}
+		s.followStarts(t.Context(), v, nil, groups, status)
+		due := len(s.trims) == 1 && s.trims[0].Goal == 5 && strings.Contains(s.trims[0].Reason, c.reason)
+		if due != (c.reason != "") || len(s.seen.requests) > 0 {
+			t.Errorf("%+v: due are %+v, and it would trim %+v", c, s.trims, s.seen.requests)
 		}
 	}
 }
