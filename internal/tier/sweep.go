@@ -115,33 +115,40 @@ func (c *Catalog) fullSweepDue(ctx context.Context) (bool, error) {
 // maxFailedSweeps is the number of partitions in a row that may fail before a round ends.
 const maxFailedSweeps = 8
 
-// sweepEach goes on after a partition has failed. Each round begins at another one, so that even many
-// failing partitions keep no other from its turn.
-func (c *Catalog) sweepEach(ctx context.Context, horizon Horizon, pending map[extent.Key]bool) (failed error) {
+// inTurn calls do for the numbers below n, beginning at first, and goes on after a failure. It returns the last error.
+func inTurn(n, first int, do func(i int) error) (failed error) {
+	for i, inARow := 0, 0; i < n && inARow < maxFailedSweeps; i++ {
+		if err := do((first + i) % n); err != nil {
+			failed, inARow = err, inARow+1
+		} else {
+			inARow = 0
+		}
+	}
+	return failed
+}
+
+// sweepEach begins each round at another partition, so that even many failing partitions keep no other from its turn.
+func (c *Catalog) sweepEach(ctx context.Context, horizon Horizon, pending map[extent.Key]bool) error {
 	keep := map[extent.Key][]*extent.Head{}
 	for _, h := range horizon.Keep {
 		keep[h.Key] = append(keep[h.Key], h)
 	}
-	first, inARow := int(c.service.random()%uint64(len(horizon.Heads))), 0
-	for i := 0; i < len(horizon.Heads) && inARow < maxFailedSweeps; i++ {
-		h := &horizon.Heads[(first+i)%len(horizon.Heads)]
+	return inTurn(len(horizon.Heads), int(c.service.random()%uint64(len(horizon.Heads))), func(i int) error {
+		h := &horizon.Heads[i]
 		objects := c.service.objects(h)
 		err := objstore.DeleteAll(ctx, objects.Store, garbage(ctx, objects, h, keep[h.Key]))
 		if extent.IsDamage(err) { // what the page names is unknown, so all stays; the check reports it
-			continue
+			return nil
 		}
 		if err == nil {
 			last := pending[h.Key] && len(keep[h.Key]) == 0
 			err = c.write(ctx, func(m *machine, img *metadata.Image) []coordinator.Record { return m.noteSwept(img, h, last) })
 		}
-		if err != nil {
-			failed, inARow = err, inARow+1
-			continue
+		if err == nil {
+			delete(pending, h.Key)
 		}
-		inARow = 0
-		delete(pending, h.Key)
-	}
-	return failed
+		return err
+	})
 }
 
 // garbage iterates over the keys of a partition's objects that may go. An error ends the loop.

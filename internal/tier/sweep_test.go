@@ -1,6 +1,8 @@
 package tier
 
 import (
+	"errors"
+	"strings"
 	"testing"
 
 	"ottla/internal/config"
@@ -32,6 +34,25 @@ func TestWhenTheObjectsOfATopicAreGivenUp(t *testing.T) {
 		}
 		if r.m.heads[someKey].Retired != want {
 			t.Errorf("%s: want %v", sweeps, want)
+		}
+	}
+}
+
+// Each letter is a partition. x fails, and a capital letter is one that the round has reached.
+func TestAFailingPartitionDoesNotStopTheSweep(t *testing.T) {
+	for _, c := range []struct {
+		first int
+		want  string
+	}{{0, "XOXXO"}, {0, "XXXXXXXOXO"}, {0, "XXXXXXXXo"}, {1, "XXXXXXXXO"}} {
+		got := []byte(strings.ToLower(c.want))
+		err := inTurn(len(got), c.first, func(i int) error {
+			if got[i] -= 'a' - 'A'; got[i] == 'X' {
+				return errors.New("no answer")
+			}
+			return nil
+		})
+		if string(got) != c.want || err == nil {
+			t.Errorf("from %d the round reaches %s and returns %v, want %s", c.first, got, err, c.want)
 		}
 	}
 }
