@@ -55,6 +55,8 @@ type Fetch struct {
 	slices  []*storage.Slice
 	// extraLock is added to the lock of the group. See inflight.Pace.Lock.
 	extraLock time.Duration
+	// visits has the leaders that the member asks in sequence, if there are several.
+	visits []int32
 	// unfinished is a source that had records at the last try, but gave none.
 	unfinished *partition
 	// evictedBytes is the size of the slices from the bucket.
@@ -108,6 +110,9 @@ func (m *Manager) Fetch(ctx context.Context, r *Request, forget []state.TopicPar
 			f.confirmEmpty()
 		}
 		f.end()
+	}
+	if f.records > 0 && f.visits != nil {
+		m.countPoll(r.Member.Group, f.visits)
 	}
 	r.awaitWrites(ctx)
 	return f, nil

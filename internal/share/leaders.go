@@ -61,6 +61,7 @@ func (f *Fetch) leaders() (ids []int32) {
 
 // visitTime is how long a member that asks InSequence waits at one of several leaders. It grows
 // with the members, so that together they send at most 200 fetches a second while they are idle.
+// While another leader is much busier, the member should do its waiting there. See busy_leader.go.
 func (f *Fetch) visitTime() time.Duration {
 	members := int64(2)
 	for _, from := range f.sources {
@@ -68,7 +69,11 @@ func (f *Fetch) visitTime() time.Duration {
 		members = max(members, from.members())
 		from.mu.Unlock()
 	}
-	return time.Duration(members) * 5 * time.Millisecond
+	visit := time.Duration(members) * 5 * time.Millisecond
+	if m := f.session.m; m.polls.busierElsewhere(f.session.member.Group, m.options.Elapsed()) {
+		return (visit / 16).Truncate(time.Millisecond) // a shorter timer would take a whole millisecond
+	}
+	return visit
 }
 
 // A member that asks AllWhenIdle may be too slow for a poll from each leader. The leaders then

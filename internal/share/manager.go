@@ -34,6 +34,9 @@ type Manager struct {
 	forwarders chan struct{}
 	// decoders has a token for each compressed batch whose records are being read.
 	decoders chan struct{}
+	polls    pollCounts
+	// reports has a token for each report of polls that is under way.
+	reports chan struct{}
 
 	mu              sync.Mutex // memory only
 	sessions        map[Member]*session
@@ -44,11 +47,12 @@ type Manager struct {
 // NewManager returns a manager without sessions.
 func NewManager(o Options) *Manager {
 	m := &Manager{options: &o, sessions: map[Member]*session{}, partitions: map[state.Key]*partition{}, forwarders: make(chan struct{}, maxForwarders)}
-	m.decoders = make(chan struct{}, maxDecoders)
+	m.decoders, m.reports = make(chan struct{}, maxDecoders), make(chan struct{}, maxReports)
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.Coordinator = newCoordinator(m.options)
 	m.Persister = &Persister{options: m.options, local: m.Coordinator, ctx: m.ctx, queues: map[route][]*remoteOp{}}
 	service.Serve(o.Router, kindResume, m.serveResume)
+	service.Serve(o.Router, kindPolls, m.servePolls)
 	return m
 }
 

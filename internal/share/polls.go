@@ -73,7 +73,7 @@ func (f *Fetch) fitMember(ctx context.Context, arrived time.Time) bool {
 	switch {
 	case len(leaders) < 2:
 	case f.limits.Asking == InSequence:
-		f.limits.MaxWait = min(f.limits.MaxWait, f.visitTime())
+		f.limits.MaxWait, f.visits = min(f.limits.MaxWait, f.visitTime()), leaders
 	case f.limits.Asking == AllWhenIdle && !polls.renews && !polls.pace.Fits(len(leaders), lock):
 		return f.awaitSlot(ctx, leaders, arrived)
 	}
