@@ -155,6 +155,30 @@ func TestInFlight(t *testing.T) {
 	}
 }
 
+// Without a rate, the wait for a free place among the requests in flight is no latency of the broker.
+func TestLatencyWithoutARate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const answerTime = 10 * time.Millisecond
+		near, far := net.Pipe()
+		go func() {
+			body, head := (&kmsg.ProduceResponse{Version: produceVersion}).AppendTo(nil), make([]byte, 12)
+			for _, err := io.ReadFull(far, head); err == nil; _, err = io.ReadFull(far, head) {
+				_, _ = io.CopyN(io.Discard, far, int64(binary.BigEndian.Uint32(head))-8)
+				time.Sleep(answerTime)
+				_, _ = far.Write(slices.Concat(binary.BigEndian.AppendUint32(nil, uint32(5+len(body))), head[8:], []byte{0}, body))
+			}
+		}()
+		load := RawProduce{
+			Brokers:     []Broker{{Partitions: []int32{0}, Dial: func(context.Context, string) (net.Conn, error) { return near, nil }}},
+			Connections: 1, InFlight: 1, BatchesPerRequest: 1, RecordsPerBatch: 1, Span: Span{Duration: time.Second},
+		}
+		r, err := load.Run(t.Context(), nil)
+		if err != nil || (r.Latency.Mean-answerTime).Abs() > answerTime/20 {
+			t.Errorf("%+v, %v", r, err)
+		}
+	})
+}
+
 func TestAllowance(t *testing.T) {
 	for _, c := range []struct {
 		span Span
@@ -273,7 +297,7 @@ func TestStallAtTheEnd(t *testing.T) {
 		span := Span{Duration: time.Second}
 		r, err := run(t.Context(), span, 1, nil, func(ctx context.Context, m *meter, _ int) error {
 			defer client.Close()
-			p := producing{load: load, wire: newWire(client), meter: m, left: &allowance{span: &span}, pending: make(chan sentRequest, load.InFlight)}
+			p := producing{load: load, wire: newWire(client), meter: m, left: &allowance{span: &span}}
 			p.frames = load.requests(batch, []int32{0})
 			return p.run(ctx)
 		})

@@ -59,9 +59,7 @@ func (l *RawProduce) produce(ctx context.Context, m *meter, number int, left *al
 		return err
 	}
 	defer w.conn.Close() //nolint:errcheck // the load is over
-	// The receiver holds one more request than the channel.
-	pending := make(chan sentRequest, l.InFlight-1)
-	p := producing{load: l, wire: w, meter: m, number: number, left: left, frames: requests, pending: pending}
+	p := producing{load: l, wire: w, meter: m, number: number, left: left, frames: requests}
 	return p.run(ctx)
 }
 
@@ -87,13 +85,15 @@ func (l *RawProduce) batch() ([]byte, error) {
 
 // producing is one connection of the load.
 type producing struct {
-	load    *RawProduce
-	wire    *wire
-	meter   *meter
-	number  int
-	left    *allowance
-	frames  []preparedRequest
-	pending chan sentRequest
+	load   *RawProduce
+	wire   *wire
+	meter  *meter
+	number int
+	left   *allowance
+	frames []preparedRequest
+	// pending has the requests that were sent, and inFlight has a token for each until its response is read.
+	pending  chan sentRequest
+	inFlight chan struct{}
 }
 
 // preparedRequest is an encoded request and the size of its contents.
@@ -134,6 +134,7 @@ func (l *RawProduce) requests(batch []byte, partitions []int32) (list []prepared
 // outstanding responses.
 func (p *producing) run(ctx context.Context) error {
 	defer p.wire.limit(ctx)()
+	p.pending, p.inFlight = make(chan sentRequest, p.load.InFlight), make(chan struct{}, p.load.InFlight)
 	received := make(chan error, 1)
 	go func() { received <- p.receive() }()
 	sendErr := p.send(ctx)
@@ -156,19 +157,22 @@ func (p *producing) send(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		sent := sentRequest{due, r.records, r.bytes}
 		select {
-		case p.pending <- sent:
+		case p.inFlight <- struct{}{}:
 		default:
 			if err := p.wire.flush(); err != nil {
 				return err
 			}
 			select {
-			case p.pending <- sent:
+			case p.inFlight <- struct{}{}:
 			case <-ctx.Done():
 				return nil
 			}
+			if p.load.Rate == 0 { // without a rate, a request is due when it may be sent
+				due = time.Now()
+			}
 		}
+		p.pending <- sentRequest{due, r.records, r.bytes}
 		if r.update != nil {
 			r.update()
 		}
@@ -183,18 +187,19 @@ func (p *producing) receive() error {
 	resp := kmsg.NewPtrProduceResponse()
 	for sent := range p.pending {
 		if err := p.wire.receiveProduce(resp); err != nil {
-			_ = p.wire.conn.Close() // ends the sender
-			p.meter.waited(p.number, sent.due)
-			for sent := range p.pending { // until the sender has ended
+			_ = p.wire.conn.Close()                            // ends the sender
+			for more := true; more; sent, more = <-p.pending { // until the sender has ended
 				p.meter.waited(p.number, sent.due)
+				<-p.inFlight
 			}
 			return err
 		}
 		if err := produceFailure(resp); err != nil {
 			p.meter.fail(err)
-			continue
+		} else {
+			p.meter.done(p.number, sent.due, sent.records, sent.bytes)
 		}
-		p.meter.done(p.number, sent.due, sent.records, sent.bytes)
+		<-p.inFlight
 	}
 	return nil
 }
