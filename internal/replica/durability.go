@@ -3,13 +3,20 @@ package replica
 import (
 	"ottla/internal/config"
 	"ottla/internal/storage"
+	"ottla/internal/xsync"
 )
 
 // setDurability sets durable from a config that the log has already got. Called with mu held.
 func (p *Partition) setDurability(c *config.Topic) {
 	durable := c.Durable(p.options.Durability == config.Fsync) || config.Internal(p.tp.Topic).Flushed
-	if p.durable.Swap(durable) && !durable && p.leading {
-		p.counting = max(p.counting, p.Log().EndOffset()) // the unflushed records count now, because no flush may follow
+	if !p.durable.Swap(durable) || durable {
+		return
+	}
+	// The unflushed records count now, because no flush may follow.
+	if p.leading {
+		p.counting = max(p.counting, p.Log().EndOffset())
+	} else if p.follower != nil {
+		xsync.Signal(p.follower.flushed)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/vfs"
@@ -59,6 +60,19 @@ func TestFollowerReceivesWhileItFlushes(t *testing.T) {
 		x.wantFetch("new 0@3/5")
 		if log.FlushedOffset() != 3 {
 			x.Errorf("a session begins with %d flushed", log.FlushedOffset())
+		}
+	})
+}
+
+// The log learns of the change first, so its last records may get no flush that would cause a report.
+func TestFollowerReportsWhenItsTopicChangesToPageCache(t *testing.T) {
+	inBubble(t, func(x *fixture) {
+		log := x.followWithSlowDisk(1, 2).Log()
+		x.reply("next 0@0/5:1", x.records(0, 0, 5, 0))
+		x.Commit(&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: "t", Name: "ottla.durability", Value: new("page-cache")})
+		x.wantReport("0@1/5")
+		if log.FlushedOffset() != 0 {
+			x.Error("the report has waited for a flush")
 		}
 	})
 }
