@@ -64,7 +64,7 @@ type journal struct {
 	// idleChecks counts the consecutive calls of syncIfIdle that found the dir idle. It is guarded by maintaining.
 	idleChecks int
 
-	// mu is held while a frame is built, and during all writes except those of the rounds.
+	// mu is held while a frame is built, and while the header or the end of a log's entries is written.
 	mu xsync.Mutex
 
 	// The following fields change only while both maintaining and mu are held. Either lock is enough to read them.
@@ -99,6 +99,10 @@ type journal struct {
 	origin int64
 	// wanted is the size to which the ring should grow.
 	wanted int64
+	// zeroed is the size up to which the file has grown, if that is above fileBytes.
+	zeroed int64
+	// growAt is the position from which the next step of growth is due.
+	growAt int64
 	// maxBytes is the size to which the file may grow.
 	maxBytes int64
 	// logs lists the logs whose entries may still be needed.
@@ -152,9 +156,13 @@ func (j *journal) maintainRing(full bool) (more bool) {
 	j.extend()
 	due, wraps := full || j.stepDue(), j.wraps()
 	small := j.mustGrow() && !j.noSpace.Load() && !j.bypassed.Load() // while rounds bypass the journal, the disk has no time for zeros
+	grows := full || j.growthDue()
 	j.mu.Unlock()
 	switch {
 	case small && (!due || !wraps): // grow first, because a ring that is too small always needs a checkpoint
+		if !grows {
+			return false
+		}
 		j.grow()
 	case due:
 		if len(j.latest.pending) == 0 {

@@ -40,6 +40,8 @@ const (
 	// A running checkpoint writes a frame that moves the start once this frees 1/freedParts of the
 	// ring.
 	freedParts = 32
+	// checkpointSteps is the number of steps that a checkpoint should have at least.
+	checkpointSteps = 64
 )
 
 // checkpoint makes all entries obsolete now. An error has taken the dir offline. j may be nil.
@@ -121,7 +123,7 @@ func (j *journal) syncNext() (more bool, err error) {
 	c, urgency := &j.latest, min(max(j.lag()-latePercent, 1), maxUrgency)
 	n := len(c.pending)
 	if j.dir.flusher.paces() {
-		n = min(n, j.groupSize(urgency))
+		n = min(n, j.stepSize(urgency))
 	}
 	logs := slices.DeleteFunc(slices.Clone(c.pending[:n]), func(l *Log) bool { return l.entries.from >= c.from })
 	j.mu.Unlock()
@@ -135,6 +137,15 @@ func (j *journal) syncNext() (more bool, err error) {
 		c.pending = nil // it would keep deleted logs in memory
 	}
 	return len(c.pending) > 0, err
+}
+
+// stepSize is the number of logs that a checkpoint syncs without a pause. A volume takes only short bursts
+// without delay, so a checkpoint of few logs that is in time goes in as many steps as one of many. The caller holds mu.
+func (j *journal) stepSize(urgency int64) int {
+	if urgency > 1 || j.sharesCommits() {
+		return j.groupSize(urgency)
+	}
+	return min(1+j.latest.logs/checkpointSteps, flushWidth)
 }
 
 // groupSize is the number of logs that share a commit of the file system.
@@ -173,23 +184,39 @@ func (j *journal) freeSynced() error {
 // holds maintaining.
 func (j *journal) free(bytes int64) (err error) {
 	j.mu.Lock()
-	if needed := j.neededFrom(); needed-j.start.Load() > bytes && !j.noSpace.Load() {
-		err = j.moveStart(needed)
-	}
+	needed, last := j.neededFrom(), j.last
 	j.mu.Unlock()
+	if needed-j.start.Load() > bytes && !j.noSpace.Load() {
+		// A replay takes the frames after the start for complete only if a frame says that those before it were durable.
+		if err = last.wait(); err == nil {
+			err = j.moveStart(needed)
+		}
+	}
 	if j.noSpace.Load() {
 		return j.remove()
 	}
 	return err
 }
 
-// moveStart makes the frames below a position obsolete. The caller holds mu.
+// moveStart makes the frames below a durable position obsolete, by a frame without entries. The rounds go on
+// while that is written, and may use the space afterwards. The caller holds maintaining.
 func (j *journal) moveStart(position int64) error {
-	if err := j.writeAlone(nil, position, logfile.JournalV1); err != nil {
+	j.mu.Lock()
+	writer := j.freeWriter()
+	frame, version := j.beginFrame(writer, logfile.FrameHeaderLen+logfile.OverlapLen)
+	w, err := j.seal(writer, frame, position, version)
+	j.mu.Unlock()
+	if err == nil {
+		err = j.write(w, nil)
+	}
+	if err != nil {
 		return err
 	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
 	j.start.Store(position)
-	version := j.version
+	j.noteUse()
+	version = j.version
 	for version > logfile.JournalV1 && j.endOf[version] <= position {
 		version--
 	}

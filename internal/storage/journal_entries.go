@@ -15,13 +15,6 @@ type journalEntries struct {
 
 func (e *journalEntries) needed() bool { return e.from < e.end }
 
-// position returns where the next frame begins. It may wait for a write.
-func (j *journal) position() int64 {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.end
-}
-
 func (j *journal) entriesUpTo() int64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -177,7 +177,7 @@ func (j *journal) closeFile() (err error) {
 	if j.file != nil {
 		err = errors.Join(closeWriters(j.writers), j.file.Close())
 	}
-	j.file, j.writers, j.last, j.marked, j.wanted = nil, nil, nil, false, 0
+	j.file, j.writers, j.last, j.marked, j.wanted, j.zeroed = nil, nil, nil, false, 0, 0
 	j.noSpace.Store(false)
 	j.fileBytes.Store(0)
 	return err

@@ -104,6 +104,23 @@ func (w *frameWriter) newFrame(size int) []byte {
 	return w.buf[:logfile.FrameHeaderLen]
 }
 
+// beginFrame is newFrame for a frame that may be written beside earlier ones. It also returns the version
+// that this needs. The caller holds mu.
+func (j *journal) beginFrame(writer *frameWriter, size int) ([]byte, logfile.JournalVersion) {
+	frame := writer.newFrame(size)
+	if durable := j.durable.Load(); durable < j.end {
+		return logfile.Overlap{Previous: j.end, Durable: durable}.AppendTo(frame), logfile.JournalV3
+	}
+	return frame, logfile.JournalV1
+}
+
+// noteUse follows a change of start or end. The caller holds mu.
+func (j *journal) noteUse() {
+	used := j.end - j.start.Load()
+	j.unsynced.Store(used)
+	j.percentUsed.Store(used * 100 / j.size)
+}
+
 // seal gives a frame its place in the ring. The frame declares that all frames below start are obsolete.
 // version is the lowest version that can replay it. The caller holds mu, and must pass the result to write.
 func (j *journal) seal(writer *frameWriter, frame []byte, start int64, version logfile.JournalVersion) (*frameWrite, error) {
@@ -114,8 +131,7 @@ func (j *journal) seal(writer *frameWriter, frame []byte, start int64, version l
 	frame = j.id.SealFrame(frame, position, start)
 	j.end = position + int64(len(frame))
 	j.endOf[version] = j.end
-	j.unsynced.Store(j.end - start)
-	j.percentUsed.Store((j.end - start) * 100 / j.size)
+	j.noteUse()
 	j.dir.disk.Count(iosched.Journal, 1, int64(len(frame)))
 	j.last = &frameWrite{
 		file: writer.file, frame: frame, offset: logfile.JournalBlock + j.offset(position), end: j.end,
@@ -144,15 +160,15 @@ func (j *journal) write(w *frameWrite, jobs []journalJob) error {
 	return nil
 }
 
-// writeAlone writes a frame that makes entries obsolete, after all earlier writes have ended. So a replay
+// writeAlone writes a frame with entries that end those of their logs, after all earlier writes have ended. So a replay
 // never has a reason to leave it out. The caller holds mu.
-func (j *journal) writeAlone(entries []byte, start int64, version logfile.JournalVersion) error {
+func (j *journal) writeAlone(entries []byte) error {
 	if err := j.last.wait(); err != nil {
 		return err
 	}
 	writer := j.freeWriter()
 	frame := append(writer.newFrame(logfile.FrameHeaderLen+len(entries)), entries...)
-	w, err := j.seal(writer, frame, start, version)
+	w, err := j.seal(writer, frame, j.start.Load(), logfile.JournalV2)
 	if err != nil {
 		return err
 	}

@@ -55,6 +55,34 @@ func TestFrameCountsOnlyAfterTheEarlierOnes(t *testing.T) {
 	})
 }
 
+// A power loss may take the frame that moves the start, or keep it. Its space must not be used before it is durable.
+func TestRoundsGoOnWhileTheStartMoves(t *testing.T) {
+	withSpareDisk(t, func(r *journalRig) {
+		j, g, done := r.journal(), newGate(), make(chan error)
+		close(r.overtake(nil).open) // the header now has its version
+		r.wantFlushed(3)
+		<-time.After(time.Second)
+		r.fs.Add(vfs.Rule{Op: vfs.OpWrite, Path: logfile.JournalFile, Count: 1, Hook: g.hook})
+		before := j.start.Load()
+		go func() { done <- j.checkpoint() }()
+		<-g.reached
+		r.append(0, "c")
+		synctest.Wait()
+		entries := must(logfile.SalvageJournal(r.lost(), journalPath))(r.t)
+		if len(entries) != 3 || j.start.Load() != before {
+			r.t.Errorf("during the write the journal has %d entries, and its start has moved by %d", len(entries), j.start.Load()-before)
+		}
+		r.powerLoss().want(0, "first", "a", "b")
+		close(g.open)
+		r.must(<-done)
+		r.wantFlushed(4)
+		if j.start.Load() == before {
+			r.t.Error("the start has not moved")
+		}
+		r.powerLoss().want(0, "first", "a", "b", "c")
+	})
+}
+
 func TestVersion3OnlyWhileFramesOverlap(t *testing.T) {
 	withSpareDisk(t, func(r *journalRig) {
 		close(r.overtake(nil).open)

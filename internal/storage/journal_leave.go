@@ -62,5 +62,5 @@ func (j *journal) writeEnds(first *leavingLog) bool {
 	}
 	size := logfile.FrameHeaderLen + len(entries)
 	_, free := j.place(size)
-	return free && size <= j.frameBytes && j.writeAlone(entries, j.start.Load(), logfile.JournalV2) == nil
+	return free && size <= j.frameBytes && j.writeAlone(entries) == nil
 }

@@ -24,7 +24,7 @@ const (
 	// The ring need only grow faster than the rounds fill it. Growth becomes urgent when urgentPercent
 	// of the ring are used.
 	urgentPercent = 60
-	// growBytes is what one call of maintain adds. A round may wait for it.
+	// growBytes is what the ring gains at a time. A round may wait for it.
 	growBytes  = 4 << 20
 	zerosBytes = 64 << 10
 	// shrinkChecks is the number of idle checks after which a grown file is removed: five minutes.
@@ -48,19 +48,35 @@ func (j *journal) planGrowth(now time.Time) {
 // mustGrow tells whether the file is smaller than the ring should be. The caller holds mu.
 func (j *journal) mustGrow() bool { return j.wanted > j.fileBytes.Load()-logfile.JournalBlock }
 
-// grow appends zeros to the file. The caller holds maintaining.
+// growsSlowly tells whether the file grows only ringParts times as fast as the rounds fill it. At full
+// speed the zeros would drive a volume to its limit, while acknowledgements wait for it.
+func (j *journal) growsSlowly() bool {
+	return j.percentUsed.Load() < urgentPercent && j.dir.flusher.paces()
+}
+
+// growthDue tells whether the file should grow by a further step now. The caller holds mu.
+func (j *journal) growthDue() bool { return j.mustGrow() && (j.end >= j.growAt || !j.growsSlowly()) }
+
+// grow appends a step of zeros to the file. The caller holds maintaining.
 func (j *journal) grow() {
 	d := j.dir
 	j.mu.Lock()
-	from := j.fileBytes.Load()
-	to := min(from+growBytes, j.wanted+logfile.JournalBlock) / logfile.JournalBlock * logfile.JournalBlock
+	from := max(j.zeroed, j.fileBytes.Load())
+	next := min(j.fileBytes.Load()+growBytes, j.wanted+logfile.JournalBlock) / logfile.JournalBlock * logfile.JournalBlock
+	to, atOnce := next, j.commitBytes() > iosched.MaxStep // each sync would write more than a step adds
+	if j.growsSlowly() {
+		if !atOnce {
+			to = min(to, from+d.disk.Step())
+		}
+		j.growAt = max(j.growAt, j.end-iosched.MaxStep/ringParts) + (to-from)/ringParts
+	}
 	j.mu.Unlock()
-	if to <= from || d.spareBytes(to) < to {
+	if to <= from || d.spareBytes(next) < next {
 		j.stopGrowing()
 		return
 	}
 	var err error
-	if j.commitBytes() > iosched.MaxStep { // write all at once, because each sync writes more than a step would add
+	if atOnce {
 		err = d.disk.Do(iosched.Request{Kind: iosched.Checkpoint, Bytes: to - from}, func() error { return syncZeros(j.file, from, to-from) })
 	} else {
 		err = d.writeZeros(j.file, from, to, min(max(3*(j.percentUsed.Load()-urgentPercent), 1), maxUrgency))
@@ -74,6 +90,9 @@ func (j *journal) grow() {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	if j.zeroed = to; to < next {
+		return
+	}
 	j.fileBytes.Store(to)
 	if !j.noSpace.Load() {
 		_ = j.writeHeader(j.version) // the dir is offline, or the next checkpoint removes the file

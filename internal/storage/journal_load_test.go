@@ -91,6 +91,27 @@ func TestJournalCrashesWhileItGrows(t *testing.T) {
 	}
 }
 
+func TestJournalGrowsAtThePaceOfTheRounds(t *testing.T) {
+	r := newJournalRig(t, 1, withJournalOf(4*createBytes)).pace()
+	j := r.journal()
+	grownAfter := func(rounds int) int64 {
+		before := max(j.zeroed, j.fileBytes.Load())
+		for range rounds {
+			r.round(strings.Repeat("x", maxEntryBytes/2))
+			j.maintain()
+		}
+		for range 100 {
+			j.maintain()
+		}
+		return j.zeroed - before
+	}
+	grownAfter(1)
+	from := j.end
+	if grown := grownAfter(100); grown < ringParts*(j.end-from)-iosched.MaxStep || grown > ringParts*(j.end-from)+iosched.MaxStep {
+		t.Errorf("the file has grown by %d bytes while the rounds wrote %d", grown, j.end-from)
+	}
+}
+
 func TestJournalFollowsTheLoad(t *testing.T) {
 	sizeAfter := func(logs int, pause time.Duration, change ...func(*Options)) (*journalRig, int64) {
 		c := &clock{startMs}

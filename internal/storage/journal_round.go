@@ -202,7 +202,7 @@ func (j *journal) sealJobs(jobs []journalJob, now time.Time) sealedJobs {
 		return sealedJobs{}
 	}
 	j.planGrowth(now)
-	if j.stepDue() || j.mustGrow() {
+	if j.stepDue() || j.growthDue() {
 		xsync.Signal(j.wake)
 	}
 	return sealedJobs{jobs: jobs, write: j.last, own: own, mayOverlap: len(j.writers) > 1}
@@ -212,10 +212,7 @@ func (j *journal) sealJobs(jobs []journalJob, now time.Time) sealedJobs {
 // could. The caller holds mu.
 func (j *journal) sealEntries(jobs []journalJob, size int) bool {
 	writer, position := j.freeWriter(), j.end
-	frame, version := writer.newFrame(size), logfile.JournalV1
-	if durable := j.durable.Load(); durable < position {
-		frame, version = logfile.Overlap{Previous: position, Durable: durable}.AppendTo(frame), logfile.JournalV3
-	}
+	frame, version := j.beginFrame(writer, size)
 	for i := range jobs {
 		var ok bool
 		if frame, ok = jobs[i].appendTo(frame); !ok {

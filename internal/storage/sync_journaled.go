@@ -20,11 +20,13 @@ func (d *dir) syncJournaled(logs []*Log, urgency int64) error {
 	if j == nil {
 		return d.failed()
 	}
-	position, size := j.position(), j.groupSize(urgency)
+	j.mu.Lock()
+	position, size, together := j.end, j.groupSize(urgency), j.sharesCommits()
+	j.mu.Unlock()
 	rest := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.needsJournal() })
 	for len(rest) > 0 && d.flusher.paces() {
 		n := min(size, len(rest))
-		d.syncGroup(rest[:n], iosched.Request{Kind: iosched.Checkpoint, Urgency: urgency})
+		d.syncGroup(rest[:n], together && n > 1, iosched.Request{Kind: iosched.Checkpoint, Urgency: urgency})
 		rest = rest[n:]
 	}
 	d.syncAtOnce(rest)
@@ -38,12 +40,12 @@ func (d *dir) syncJournaled(logs []*Log, urgency int64) error {
 // syncGroup writes each log at the pace of the disk's scheduler. It then syncs the small ones together,
 // so that they share a commit of the file system, which costs more than their writes. It syncs a large
 // log at once, because that log would get new bytes while it waited for the others.
-func (d *dir) syncGroup(logs []*Log, r iosched.Request) {
+func (d *dir) syncGroup(logs []*Log, together bool, r iosched.Request) {
 	width := len(logs)
 	if d.flusher.serial {
 		width = 1
 	}
-	small, together := make([]*Log, len(logs)), len(logs) > 1 && d.sharesCommits()
+	small := make([]*Log, len(logs))
 	parallel(len(logs), width, func(i int) {
 		if l := logs[i]; !together || l.unwrittenBytes() >= iosched.MinStep {
 			l.syncInSteps(r)
@@ -64,14 +66,11 @@ func (d *dir) syncGroup(logs []*Log, r iosched.Request) {
 
 // sharesCommits tells whether small logs are synced together. A flush waits for the whole group, so
 // this is worthwhile only if there are many logs, or if one commit of the file system writes as much as
-// a group.
-func (d *dir) sharesCommits() bool {
-	if d.buffer != nil && d.buffer.on.Load() {
+// a group. The caller holds mu.
+func (j *journal) sharesCommits() bool {
+	if b := j.dir.buffer; b != nil && b.on.Load() {
 		return true
 	}
-	j := d.journal
-	j.mu.Lock()
-	defer j.mu.Unlock()
 	logs := max(len(j.logs), j.latest.logs) // the list shrinks during a checkpoint, which should not change its method
 	return j.costlyCommits.Load() && logs*logfile.JournalBlock >= flushWidth*maxEntryBytes
 }

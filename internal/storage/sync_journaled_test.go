@@ -39,6 +39,16 @@ func TestCheckpointKeepsPaceWithTheRounds(t *testing.T) {
 	}
 }
 
+func TestCheckpointOfFewLogsSyncsOneAtATime(t *testing.T) {
+	r := newJournalRig(t, 8, withJournalOf(1<<20)).pace()
+	j := r.journal()
+	r.round("a")
+	j.beginCheckpoint()
+	if must(j.step())(t); len(j.latest.pending) != 7 {
+		t.Errorf("the first step has left %d of 8 logs", len(j.latest.pending))
+	}
+}
+
 func TestCheckpointSkipsALogThatWasSyncedMeanwhile(t *testing.T) {
 	r := newJournalRig(t, 2, withJournalOf(1<<20)).pace()
 	j := r.journal()
@@ -46,7 +56,8 @@ func TestCheckpointSkipsALogThatWasSyncedMeanwhile(t *testing.T) {
 	j.beginCheckpoint()
 	r.must(r.m.dirs[0].moveRecoveryPoint(r.log(0)))
 	r.round("b")
-	must(j.step())(t)
+	for must(j.step())(t) {
+	}
 	if !r.log(0).needsJournal() || r.log(1).needsJournal() {
 		t.Error("the checkpoint has not visited just the other log")
 	}
