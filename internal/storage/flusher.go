@@ -233,7 +233,7 @@ func (f *flusher) runRound(r *runningRound, detach func(syncs func())) {
 
 // syncEach ends a round with an fdatasync for each log.
 func (f *flusher) syncEach(r *runningRound, logs []*Log) {
-	began := f.dir.env.now()
+	began, small := f.dir.env.now(), f.dir.journal != nil && len(logs) == 1 && unwrittenBytes(logs) <= maxEntryBytes
 	f.dir.count(iosched.Flush, logs)
 	var ended counter
 	parallel(len(logs), f.width(), func(i int) {
@@ -241,6 +241,9 @@ func (f *flusher) syncEach(r *runningRound, logs []*Log) {
 		if ended.take() < len(logs)-1 {
 			f.release(r, logs[i])
 			return
+		}
+		if small {
+			f.dir.journal.speed.syncedLog(f.dir.env.now().Sub(began))
 		}
 		f.reportSyncs(began, logs)
 		f.endRound(r, logs[i:i+1])

@@ -33,7 +33,8 @@ type journal struct {
 	// firstBytes is the size to which a new file grows in any case.
 	firstBytes int64
 	// wake asks for a call of maintain.
-	wake chan struct{}
+	wake  chan struct{}
+	speed journalSpeed
 
 	// The following fields may be read without a lock, so their readers do not wait for a write.
 

@@ -16,8 +16,11 @@ const (
 // choose returns the jobs that a round writes to the journal, and adds the logs of the rest to others,
 // which the round syncs. The journal is the faster way, because a sync writes the records and then the
 // size of their file. So a round takes it while the disk has bandwidth to spare, and otherwise takes the
-// way that costs the disk less.
+// way that costs the disk less. On a file system where that does not hold, a single log is synced (journal_speed.go).
 func (j *journal) choose(jobs []journalJob, others []*Log) ([]journalJob, []*Log) {
+	if len(jobs) == 1 && len(others) == 0 && !j.dir.flusher.serial && j.speed.prefersSync(jobs[0].log.unwrittenBytes()) {
+		return nil, leaveToSyncs(jobs, nil)
+	}
 	if len(jobs) > 0 && j.spares(jobBytes(jobs)) {
 		j.bypassed.Store(false)
 	} else {

@@ -146,7 +146,11 @@ func (j *journal) write(w *frameWrite, jobs []journalJob) error {
 	defer close(w.done)
 	began := j.dir.env.now()
 	err := j.writeAt(w.file, w.frame, w.offset)
-	j.dir.disk.Wrote(int64(len(w.frame)), j.dir.env.now().Sub(began))
+	took := j.dir.env.now().Sub(began)
+	j.dir.disk.Wrote(int64(len(w.frame)), took)
+	if len(w.frame) <= maxEntryBytes {
+		j.speed.wroteFrame(took)
+	}
 	j.dir.flusher.report(began)
 	w.err = cmp.Or(w.previous.wait(), err)
 	w.previous = nil // it would keep all earlier writes in memory

@@ -34,7 +34,7 @@ var lockOrder = []string{
 	"replica.Partition.mu replication.fetcher.mu",
 	"replica.activeList.mu replica.Waiter.mu replica.Pending.mu replica.Throttle.mu replica.cuts.mu replication.proposals.mu",
 	"storage.members.mu storage.flushTimer.mu",
-	"storage.Manager.mu storage.flusher.mu storage.background.mu",
+	"storage.Manager.mu storage.flusher.mu storage.background.mu storage.journalSpeed.mu",
 	"storage.Log.mu storage.Cleaner.mu",
 	"storage.dir.mu storage.bufferedFile.mu logfile.FileCache.mu storage.env.mu storage.trash.mu storage.throttle.mu storage.counter.mu storage.SlowDisk.mu",
 }

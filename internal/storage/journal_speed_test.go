@@ -1,0 +1,46 @@
+package storage
+
+import (
+	"testing"
+	"time"
+)
+
+// Each phase has the times of a frame and of a sync in µs, and the way that at least 98 % of its last rounds should take.
+func TestOneLogTakesTheWayThatIsSooner(t *testing.T) {
+	type phase struct {
+		frame, sync time.Duration
+		syncs       bool
+	}
+	for name, phases := range map[string][]phase{
+		"XFS":                      {{1000, 2000, false}},
+		"Btrfs":                    {{1700, 1000, true}},
+		"about the same":           {{1100, 1000, false}},
+		"memory":                   {{60, 10, false}},
+		"a volume becomes slow":    {{1000, 2000, false}, {8000, 16000, false}, {1000, 2000, false}},
+		"Btrfs was slow at first":  {{17000, 10000, true}, {1700, 1000, true}},
+		"the journal becomes fast": {{1700, 1000, true}, {500, 1000, false}},
+	} {
+		var s journalSpeed
+		for range minSamples {
+			s.syncedLog(phases[0].sync * time.Microsecond)
+		}
+		for i, p := range phases {
+			const rounds, last = 4 * roundsPerSyncTrial, roundsPerSyncTrial
+			right := 0
+			for round := range rounds {
+				syncs := s.prefersSync(0)
+				if syncs {
+					s.syncedLog(p.sync * time.Microsecond)
+				} else {
+					s.wroteFrame(p.frame * time.Microsecond)
+				}
+				if round >= rounds-last && syncs == p.syncs {
+					right++
+				}
+			}
+			if right < last*98/100 {
+				t.Errorf("%s: in phase %d, only %d of %d rounds take the sooner way", name, i, right, last)
+			}
+		}
+	}
+}
