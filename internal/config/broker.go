@@ -255,12 +255,14 @@ type Own struct {
 	WriteBuffer   int64         // ottla.write.buffer.bytes, of all log dirs together; 0: none
 	BufferIsShare bool          // ottla.write.buffer.bytes is not set
 	DiskReserve   int64         // ottla.disk.reserve.bytes, of each log dir; 0: none
-	MemoryMax     int64         // ottla.memory.max, bytes; 0: not known
-	DelayMemory   int64         // ottla.delay.memory.bytes
-	HTTPListener  string        // ottla.http.listener, host:port or none; empty: not set
-	HTTPHosts     []string      // ottla.http.hosts, and the host of ottla.sso.console.url
-	HTTPServices  []string      // ottla.http.services
-	HTTPInsecure  bool          // ottla.http.insecure
+	// DiskOperations and DiskBytes are ottla.disk.operations.per.second and ottla.disk.bytes.per.second; 0: learned.
+	DiskOperations, DiskBytes int64
+	MemoryMax                 int64    // ottla.memory.max, bytes; 0: not known
+	DelayMemory               int64    // ottla.delay.memory.bytes
+	HTTPListener              string   // ottla.http.listener, host:port or none; empty: not set
+	HTTPHosts                 []string // ottla.http.hosts, and the host of ottla.sso.console.url
+	HTTPServices              []string // ottla.http.services
+	HTTPInsecure              bool     // ottla.http.insecure
 
 	HTTPServicesSet  bool     // HTTPServices is not the default
 	RegistryReadOnly bool     // ottla.registry.read.only

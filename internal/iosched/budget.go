@@ -1,13 +1,17 @@
 package iosched
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // budget tells whether a disk has operations and bandwidth to spare. A flush may spend them to end
 // sooner: it may begin while another runs, or write its bytes twice instead of waiting for two writes
 // in a row.
 //
-//  1. The budget assumes a little less than the smallest common cloud volume offers: budgetBytes a
-//     second, and five operations in the time of two writes.
+//  1. The budget assumes a little less than the smallest common cloud volume offers: assumedBytes a
+//     second, and five operations in the time of two writes. It learns if the disk can do more (limits.go).
+//     Flushes keep the assumed distance on any disk, because more of them would mostly cost CPU.
 //  2. All I/O is charged to it, and may leave it in debt. So nothing is spare on a busy disk.
 //  3. A disk may be slower than that. If several writes in a row take much longer than usual, nothing is
 //     spare for a while. The same happens when the processors are busy.
@@ -17,6 +21,9 @@ import "time"
 type budget struct {
 	// operations and bytes are the time that the disk has saved up, for each of its limits. A debt is negative.
 	operations, bytes time.Duration
+	// turns is the same for the distance of the flushes.
+	turns   time.Duration
+	learner learner
 	// pause is the rest of the time of step 3.
 	pause   time.Duration
 	updated time.Time
@@ -30,10 +37,10 @@ type budget struct {
 const MaxOverlap = 4
 
 const (
-	budgetBytes = 110 << 20
-	// minOperationTime limits the budget to 2,500 operations a second. On a faster disk, a further flush
+	assumedBytes = 110 << 20
+	// minTurnTime limits the flushes that overlap to 2,500 a second. On a faster disk, a further flush
 	// costs more time of the processors than it saves.
-	minOperationTime = 400 * time.Microsecond
+	minTurnTime = 400 * time.Microsecond
 	// maxOwedOperations and maxOwedTime limit the debts, so that they end soon after the load does.
 	maxOwedOperations = 32
 	maxOwedTime       = time.Second
@@ -49,26 +56,43 @@ const (
 	jitter = 500 * time.Microsecond
 )
 
-func (b *budget) operationTime() time.Duration { return max(b.usual*2/5, minOperationTime) }
+func (b *budget) turnTime() time.Duration { return max(b.usual*2/5, minTurnTime) }
 
-func transferTime(bytes int64) time.Duration {
-	return time.Duration(float64(bytes) / budgetBytes * float64(time.Second))
+func (b *budget) assumed() Limits { return Limits{1 / b.turnTime().Seconds(), assumedBytes} }
+
+func (b *budget) limits() Limits { return b.learner.limits(b.assumed()) }
+
+func (b *budget) operationTime() time.Duration { return timeFor(1, b.limits().Operations) }
+
+func (b *budget) transferTime(bytes int64) time.Duration { return timeFor(bytes, b.limits().Bytes) }
+
+func timeFor(n int64, perSecond float64) time.Duration {
+	return time.Duration(math.Round(float64(n) / perSecond * float64(time.Second)))
 }
 
 // advance credits the time since the last call.
 func (b *budget) advance(now time.Time) {
 	elapsed := min(max(now.Sub(b.updated), 0), maxPause) // the clock may jump
 	b.updated = now
-	b.operations = min(b.operations+elapsed, MaxOverlap*b.operationTime())
+	b.learner.advance(elapsed)
+	b.turns = min(b.turns+elapsed, MaxOverlap*b.turnTime())
+	b.operations = min(b.operations+elapsed, MaxOverlap*max(b.turnTime(), b.operationTime()))
 	b.bytes = min(b.bytes+elapsed, maxSavedTime)
 	b.pause = max(b.pause-elapsed, 0)
 }
 
-func (b *budget) charge(now time.Time, operations int, bytes int64) {
+func (b *budget) charge(now time.Time, kind Kind, operations int, bytes int64) {
 	b.advance(now)
-	each := b.operationTime()
-	b.operations = max(b.operations-time.Duration(operations)*each, -maxOwedOperations*each)
-	b.bytes = max(b.bytes-transferTime(bytes), -maxOwedTime)
+	b.learner.done.Operations += float64(operations)
+	b.learner.done.Bytes += float64(bytes)
+	owe := func(saved, each time.Duration) time.Duration {
+		return max(saved-time.Duration(operations)*each, -maxOwedOperations*each)
+	}
+	if kind == Journal || kind == Flush {
+		b.turns = owe(b.turns, b.turnTime())
+	}
+	b.operations = owe(b.operations, b.operationTime())
+	b.bytes = max(b.bytes-b.transferTime(bytes), -maxOwedTime)
 }
 
 // observe learns the usual time of a write, and begins a pause after too many delayed writes. The usual
@@ -83,11 +107,16 @@ func (b *budget) observe(bytes int64, latency time.Duration) {
 	default:
 		b.usual += min(latency-b.usual, b.usual) / 128
 	}
-	if latency <= b.usual*3/2+jitter+transferTime(bytes) {
+	b.learner.writes++
+	if latency <= b.usual*3/2+jitter+timeFor(bytes, assumedBytes) {
 		b.delayed = 0
 		return
 	}
+	b.learner.delayed++
 	b.delayed++
+	if b.delayed%delayedWrites == 0 {
+		b.learner.queued(b.assumed())
+	}
 	if b.delayed >= delayedWrites {
 		b.pause = min(pauseWrites*latency, maxPause)
 	}
@@ -95,7 +124,7 @@ func (b *budget) observe(bytes int64, latency time.Duration) {
 
 func (b *budget) spares(now time.Time, bytes int64) bool {
 	b.advance(now)
-	return b.pause == 0 && b.bytes >= transferTime(bytes)
+	return b.pause == 0 && b.bytes >= b.transferTime(bytes)
 }
 
 // Wrote reports the duration of a single write, from which the budget learns the speed of the disk.
@@ -125,6 +154,6 @@ func (s *Scheduler) NextSpare() (wait time.Duration, soon bool) {
 	if !b.spares(now, 0) {
 		return 0, false
 	}
-	wait = max(b.operationTime()-b.operations, 0)
+	wait = max(b.operationTime()-b.operations, b.turnTime()-b.turns, 0)
 	return wait, wait <= b.usual
 }

@@ -8,7 +8,7 @@ import (
 // idleDisk returns a Scheduler that knows the time of a write, and a function that lets time pass.
 func idleDisk(write time.Duration) (_ *Scheduler, pass func(time.Duration)) {
 	now := time.Unix(1, 0)
-	s := New(func() time.Time { return now })
+	s := New(func() time.Time { return now }, Limits{})
 	s.Wrote(0, write)
 	now = now.Add(time.Hour)
 	return s, func(d time.Duration) { now = now.Add(d) }
@@ -44,7 +44,7 @@ func TestBusyFastDiskSparesNoOperation(t *testing.T) {
 
 func TestBackgroundWorkUsesTheBudget(t *testing.T) {
 	s, pass := idleDisk(time.Millisecond)
-	_ = s.Do(Request{Kind: Read, Bytes: 100 * budgetBytes}, func() error { return nil })
+	_ = s.Do(Request{Kind: Read, Bytes: 100 * assumedBytes}, func() error { return nil })
 	if _, soon := s.NextSpare(); soon || s.Spares(1) {
 		t.Error("a busy disk has something to spare")
 	}

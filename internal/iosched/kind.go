@@ -51,6 +51,8 @@ type Stats struct {
 	// FlushLatency is the mean of the latest flushes, BaseLatency that without background
 	// work. Both are 0 on a disk that has not flushed lately.
 	FlushLatency, BaseLatency time.Duration
+	// Budget is what the disk is taken to do in a second.
+	Budget Limits
 }
 
 // Stats returns the current state.
@@ -58,7 +60,7 @@ func (s *Scheduler) Stats() Stats {
 	now := s.now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	stats := Stats{Kinds: s.counts, Window: s.window.limit(now), Waiting: s.waiting}
+	stats := Stats{Kinds: s.counts, Window: s.window.limit(now), Waiting: s.waiting, Budget: s.budget.limits()}
 	if s.window.active(now) {
 		stats.FlushLatency, stats.BaseLatency = s.window.latency, s.window.base
 	}

@@ -73,9 +73,9 @@ const (
 	MaxStep = 1 << 20
 )
 
-// New returns a Scheduler that reads the time from now.
-func New(now func() time.Time) *Scheduler {
-	return &Scheduler{now: now, window: window{bytes: minWindow}, budget: budget{updated: now()}}
+// New returns a Scheduler that reads the time from now. It learns the limits of the disk that are not stated.
+func New(now func() time.Time, stated Limits) *Scheduler {
+	return &Scheduler{now: now, window: window{bytes: minWindow}, budget: budget{updated: now(), learner: learner{stated: stated}}}
 }
 
 // ErrNeedless tells Do that other work has done the I/O meanwhile. Its bytes are not counted.
@@ -115,7 +115,7 @@ func (s *Scheduler) finish(r Request, cost int64, waited time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.counts[r.Kind].add(1, r.Bytes, waited)
-	s.budget.charge(s.now(), 1, r.Bytes)
+	s.budget.charge(s.now(), r.Kind, 1, r.Bytes)
 	s.inFlight -= cost
 	s.admit(false)
 }
@@ -189,7 +189,7 @@ func (s *Scheduler) Count(kind Kind, operations int, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.counts[kind].add(operations, bytes, 0)
-	s.budget.charge(s.now(), operations, bytes)
+	s.budget.charge(s.now(), kind, operations, bytes)
 }
 
 // Pacing tells whether the disk has lately flushed for acknowledgements. Otherwise a caller

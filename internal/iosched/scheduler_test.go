@@ -37,7 +37,7 @@ type rig struct {
 }
 
 func newRig(t *testing.T, bytesPerSecond float64, latency time.Duration) *rig {
-	r := &rig{Scheduler: New(time.Now)}
+	r := &rig{Scheduler: New(time.Now, Limits{})}
 	r.volume.bytesPerSecond = bytesPerSecond
 	r.volume.latency.Store(int64(latency))
 	t.Cleanup(func() { r.stop.Store(true); r.workers.Wait() })
@@ -152,7 +152,7 @@ func TestUrgencyWidensTheWindow(t *testing.T) {
 
 func TestHungRequestStopsNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, release := New(time.Now), make(chan struct{})
+		s, release := New(time.Now, Limits{}), make(chan struct{})
 		s.Flushed(time.Millisecond)
 		go func() { _ = s.Do(Request{Kind: Scrub, Bytes: MaxStep}, func() error { <-release; return nil }) }()
 		synctest.Wait()
@@ -169,7 +169,7 @@ func TestHungRequestStopsNoOther(t *testing.T) {
 }
 
 func TestNeedlessWorkCountsNoBytes(t *testing.T) {
-	s := New(time.Now)
+	s := New(time.Now, Limits{})
 	for _, result := range []error{nil, ErrNeedless} {
 		_ = s.Do(Request{Kind: Read, Bytes: 100}, func() error { return result })
 	}
@@ -180,7 +180,7 @@ func TestNeedlessWorkCountsNoBytes(t *testing.T) {
 
 func TestClockThatJumpsBack(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	s := New(func() time.Time { return now })
+	s := New(func() time.Time { return now }, Limits{})
 	s.Flushed(time.Millisecond)
 	now = now.Add(-time.Hour)
 	if s.Pacing() {

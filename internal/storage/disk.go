@@ -23,7 +23,7 @@ func (m *Manager) schedulerFor(path string) *iosched.Scheduler {
 			}
 		}
 	}
-	return iosched.New(m.env.now)
+	return iosched.New(m.env.now, m.options.DiskLimits)
 }
 
 // Disk is the I/O of the log dirs on one device.

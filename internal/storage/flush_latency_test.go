@@ -108,7 +108,7 @@ func TestLateSampleSharesItsTimeAmongTheUnits(t *testing.T) {
 
 func TestWithoutADeviceAFlushIsDividedByWhatTheNodeAskedFor(t *testing.T) {
 	now := time.Unix(0, 0)
-	d := &dir{disk: iosched.New(func() time.Time { return now })}
+	d := &dir{disk: iosched.New(func() time.Time { return now }, iosched.Limits{})}
 	d.watchDisk(func(string) vfs.WorkCounter { return nil })
 	d.flushes.dirtyWork = nil
 	for _, tc := range []struct {

@@ -77,6 +77,8 @@ type flusher struct {
 	unflushed int64
 	// limit is the value of unflushed above which an append waits for its flush.
 	limit int64
+	// speed multiplies the limits. It follows iosched.Scheduler.Speed.
+	speed float64
 	// fetchers is the number of calls of FlushFetched that wait for a round.
 	fetchers int
 	// sharedAt is the last time at which a fetcher was waiting at the end of a long round.

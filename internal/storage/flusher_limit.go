@@ -5,6 +5,7 @@ import (
 	"time"
 )
 
+// The limits on bytes are for a small cloud volume. They grow with the speed of the disk, so each stands for a time.
 const (
 	// unflushedMax limits the unflushed bytes that producers append to a dir. Otherwise those with
 	// acks=1 could fill the memory while the disk does not respond.
@@ -26,6 +27,8 @@ const (
 	// sharedTime is how long unflushedShared applies after a long round. It outlasts the short rounds
 	// between two long ones.
 	sharedTime = 5 * time.Second
+	// speedStep is the factor by which the limits may grow with each round.
+	speedStep = 1.01
 )
 
 // appended queues a log after an append of bytes. While too many bytes are unflushed, it waits
@@ -37,7 +40,7 @@ func (f *flusher) appended(l *Log, bytes int64) {
 	if f.serial {
 		return // the caller itself does the rounds
 	}
-	for own := f.begun + 1; f.unflushed > f.limit && l.inFlusher.flushedIn < own && f.works(); {
+	for own := f.begun + 1; f.unflushed > f.scaled(f.limit) && l.inFlusher.flushedIn < own && f.works(); {
 		f.settled.Wait()
 	}
 }
@@ -61,7 +64,7 @@ func FlushAhead(list []Fetched) bool {
 	f := list[0].Log.dir.flusher
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.unflushed+bytes > unflushedAhead {
+	if f.unflushed+bytes > f.scaled(unflushedAhead) {
 		return false
 	}
 	for _, x := range list {
@@ -70,9 +73,15 @@ func FlushAhead(list []Fetched) bool {
 	return true
 }
 
+// scaled returns a limit for this disk. The caller holds mu.
+func (f *flusher) scaled(limit int64) int64 { return int64(float64(limit) * max(f.speed, 1)) }
+
 // adaptLimit chooses the limit on unflushed bytes, at the end of a round, by its duration. The
 // caller holds mu.
 func (f *flusher) adaptLimit(began, now time.Time) {
+	if f.speed = min(max(f.speed, 1)*speedStep, f.dir.disk.Speed()); now.Sub(began) > longRound {
+		f.speed = 1 // the disk is overloaded, or has become slower. Without writes to the journal its budget does not notice.
+	}
 	switch {
 	case f.fetchers > 0 && now.Sub(began) > longRound:
 		f.limit, f.sharedAt = unflushedShared, now

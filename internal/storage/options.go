@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/iosched"
 	"ottla/internal/metrics"
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
@@ -72,6 +73,8 @@ type Options struct {
 	// ReserveBytes is ottla.disk.reserve.bytes, at most a twentieth of the disk;
 	// 0: none.
 	ReserveBytes int64
+	// DiskLimits are ottla.disk.operations.per.second and ottla.disk.bytes.per.second, for each disk.
+	DiskLimits iosched.Limits
 	// ScrubInterval is ottla.scrub.interval.ms; 0: nothing is verified in the background.
 	ScrubInterval time.Duration
 

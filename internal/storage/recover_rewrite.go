@@ -2,13 +2,14 @@ package storage
 
 import (
 	"ottla/internal/config"
+	"ottla/internal/iosched"
 	"ottla/internal/vfs"
 )
 
 // maxRewriteBytes limits what rewriteUnflushed writes. A failed fsync ends all appends, so the bytes
 // that it lost are at the end of the segment: at most as many as the largest journal holds, plus the
 // unflushed ones.
-const maxRewriteBytes = config.MaxJournalBytes + unflushedMax
+const maxRewriteBytes = config.MaxJournalBytes + unflushedMax*iosched.MaxSpeed
 
 // rewriteUnflushed writes the scanned batches of s again that are not known to be
 // synced. The previous process may have ended because their fsync failed. Linux
