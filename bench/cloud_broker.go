@@ -22,10 +22,10 @@ import (
 )
 
 // cloudSettings shorten the pauses of periodic tasks, which are longer than a round.
-// They are all that differs from the defaults.
+// They are all that differs from the defaults, except that a new group begins at once.
 var cloudSettings = []string{
 	"log.initial.task.delay.ms=1000", "log.segment.delete.delay.ms=1000", "log.retention.check.interval.ms=1000", "log.cleaner.backoff.ms=1000",
-	"remote.log.manager.task.interval.ms=1000",
+	"remote.log.manager.task.interval.ms=1000", "group.initial.rebalance.delay.ms=0",
 }
 
 // setUpLimit limits each step that prepares a round.

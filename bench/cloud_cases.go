@@ -29,6 +29,8 @@ type cloudCase struct {
 	restarts bool
 	// consumers read what is produced.
 	consumers bool
+	// style is that of the producers. The evaluators' loads also have a group with as many consumers.
+	style style
 	// p99 has the target of the case.
 	p99 metric
 	// cluster needs three nodes. bucket needs MinIO, for which Kafka has no plugin.
@@ -86,7 +88,7 @@ func cloudLoads(o *cloudOptions) []cloudCase {
 // cloudCases returns the cases that the flags select. Their names are like 1n-100p-30: nodes, load, MB/s.
 func cloudCases(o *options) (list []*cloudCase) {
 	for _, nodes := range o.cloud.nodes {
-		for _, load := range cloudLoads(&o.cloud) {
+		for _, load := range slices.Concat(cloudLoads(&o.cloud), evaluatorLoads()) {
 			if load.cluster && nodes == 1 || load.fileSystem != "" && o.cloud.fileSystem != "" {
 				continue
 			}
@@ -158,7 +160,9 @@ func (c *cloudCase) metrics() []metric {
 		list = append(list, demotions, isrChanges, leaderChanges)
 	}
 	list = slices.Concat(list, []metric{volumeWrites, amplification, volumeReads, volumeUsed}, ofEachVolume(c.nodes))
-	if c.beside != nil {
+	if c.beside != nil && c.style != byDefault {
+		list = append(list, backgroundRate, backgroundDone, backgroundTime)
+	} else if c.beside != nil {
 		list = append(list, backgroundRate, backgroundDone, slowdown)
 	}
 	if c.restarts {
@@ -170,7 +174,7 @@ func (c *cloudCase) metrics() []metric {
 // ownMetrics are those of the consumers, the shape or the event.
 func (c *cloudCase) ownMetrics() []metric {
 	switch {
-	case c.consumers:
+	case c.consumers || c.style != byDefault:
 		return endToEnd
 	case c.shape == rampAndOverload:
 		return []metric{highestRate, rateKept, latencyBack}

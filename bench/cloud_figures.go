@@ -68,6 +68,7 @@ var (
 		return s.cloud.background.bytes / 1e6 / s.cloud.background.seconds
 	}}
 	backgroundDone = metric{name: "background done %", detail: true, of: func(s sample) float64 { return 100 * s.cloud.background.share }}
+	backgroundTime = metric{name: "background s", detail: true, of: func(s sample) float64 { return s.cloud.background.seconds }}
 	slowdown       = metric{name: "p99 ÷ p99 alone", detail: true, of: func(s sample) float64 {
 		if s.base == nil {
 			return math.NaN()

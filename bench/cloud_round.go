@@ -83,7 +83,7 @@ func (b *cloudBroker) round(c *cloudCase, k kind, work task) (s sample, err erro
 	began, d := time.Now(), b.options.duration
 	from := began.Add(cmp.Or(c.leadIn, leadIn(d)))
 	to := from.Add(d)
-	load := keyedLoad{addr: b.addr, producers: c.producers, rate: c.rate, shape: c.shape, slow: c.slow, from: from, to: to}
+	load := keyedLoad{addr: b.addr, producers: c.producers, rate: c.rate, shape: c.shape, slow: c.slow, style: c.style, from: from, to: to}
 	if c.idle {
 		load.to = from
 	}
@@ -95,7 +95,7 @@ func (b *cloudBroker) round(c *cloudCase, k kind, work task) (s sample, err erro
 		seen, err = load.run(ctx)
 		return err
 	})
-	if c.consumers {
+	if c.consumers || c.style != byDefault {
 		group.Go(func() (err error) {
 			s.cloud.reads, err = load.consume(ctx, c.partitions)
 			return err
@@ -119,7 +119,7 @@ func (b *cloudBroker) round(c *cloudCase, k kind, work task) (s sample, err erro
 	if c.shape != nil {
 		s.cloud.eventSeconds = (c.shape.end - 1) * d.Seconds() / sixths
 	}
-	s.loaded = loaded{Seconds: d.Seconds(), Bytes: seen.measured, LatencyMs: percentiles{P50: seen.quantile(0.5), P99: seen.quantile(0.99)}}
+	s.loaded = loaded{Seconds: d.Seconds(), Bytes: seen.measured, LatencyMs: seen.percentiles()}
 	s.cloud.maxMs, s.cloud.wholeBytes, s.cloud.wholeSeconds = seen.quantile(1), seen.total, to.Sub(began).Seconds()
 	s.cloud.slow, s.cloud.keyedCounts = load.slow, seen.keyedCounts
 	s.cloud.changes, err = changesIn(b.dirs, began, to)

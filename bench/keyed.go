@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -40,8 +41,22 @@ type keyedLoad struct {
 	rate      float64 // MB/s; 0: as fast as the broker acknowledges
 	shape     *shape  // nil: the rate stays
 	slow      float64 // divides the rate and multiplies the linger
+	style     style
 	from, to  time.Time
 }
+
+// style is how the producers send.
+type style int
+
+const (
+	// byDefault has keys, and the Java client's defaults.
+	byDefault style = iota
+	// evaluatorKeys and evaluatorNoKeys have the linger and the batches of the OpenMessaging Benchmark.
+	evaluatorKeys
+	evaluatorNoKeys
+)
+
+const evaluatorLinger, evaluatorBatchBytes = time.Millisecond, 128 << 10
 
 // keyedResult is what the producers saw.
 type keyedResult struct {
@@ -62,6 +77,10 @@ type keyedCounts struct {
 type keyedSecond struct {
 	maxMs float64 // of the records that were due in it
 	bytes float64 // acknowledged in it
+}
+
+func (r *keyedResult) percentiles() percentiles {
+	return percentiles{P50: r.quantile(0.5), P99: r.quantile(0.99), P999: r.quantile(0.999)}
 }
 
 // quantile needs sorted latencies.
@@ -96,10 +115,15 @@ type keyedRun struct {
 
 // produce is one producer.
 func (r *keyedRun) produce(ctx context.Context) error {
+	linger, batch := keyedLinger, batchBytes
+	if r.style != byDefault {
+		linger, batch = evaluatorLinger, evaluatorBatchBytes
+	}
 	client, err := kgo.NewClient(
 		kgo.SeedBrokers(r.addr), kgo.DefaultProduceTopic(keyedTopic), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.ProducerLinger(time.Duration(r.slow*float64(keyedLinger))), kgo.MetadataMinAge(firstBackoff), kgo.RetryBackoffFn(backoff),
-		kgo.ProducerBatchMaxBytes(batchBytes), kgo.BrokerMaxWriteBytes(requestBytes), kgo.MaxBufferedBytes(bufferBytes), kgo.ProduceRequestTimeout(requestTimeout),
+		kgo.ProducerLinger(time.Duration(r.slow*float64(linger))), kgo.MetadataMinAge(firstBackoff), kgo.RetryBackoffFn(backoff),
+		kgo.ProducerBatchMaxBytes(int32(batch)), kgo.BrokerMaxWriteBytes(requestBytes), kgo.MaxBufferedBytes(bufferBytes), kgo.ProduceRequestTimeout(requestTimeout),
+		kgo.RecordPartitioner(kgo.UniformBytesPartitioner(batch, true, true, nil)), // without keys, Java changes the partition after a batch
 	)
 	if err != nil {
 		return err
@@ -122,12 +146,25 @@ func (r *keyedRun) send(ctx context.Context, client *kgo.Client) time.Time {
 		due := next
 		time.Sleep(time.Until(due))
 		r.pending.Add(1)
-		client.Produce(ctx, &kgo.Record{Key: strconv.AppendInt(nil, rand.Int64N(1e6), 10), Value: value, Timestamp: due}, func(_ *kgo.Record, err error) {
+		client.Produce(ctx, r.record(value, due), func(_ *kgo.Record, err error) {
 			r.answered(due, time.Now(), err)
 			r.pending.Done()
 		})
 	}
 	return next
+}
+
+// record makes a record. For the evaluators' consumers its value begins with the due time, because a timestamp has only milliseconds.
+func (l keyedLoad) record(value []byte, due time.Time) *kgo.Record {
+	record := &kgo.Record{Value: value, Timestamp: due}
+	if l.style != evaluatorNoKeys {
+		record.Key = strconv.AppendInt(nil, rand.Int64N(1e6), 10)
+	}
+	if l.style != byDefault {
+		record.Value = slices.Clone(value)
+		binary.BigEndian.PutUint64(record.Value, uint64(due.UnixNano()))
+	}
+	return record
 }
 
 // rateAt returns the MB/s that are offered at a time, before they are slowed.

@@ -24,6 +24,9 @@ type keyedReads struct {
 func (l keyedLoad) consume(ctx context.Context, partitions int) (reads keyedReads, _ error) {
 	ctx, cancel := context.WithDeadline(ctx, l.to.Add(keyedGrace+time.Second))
 	defer cancel()
+	if l.style != byDefault {
+		return l.consumeInGroup(ctx)
+	}
 	var group errgroup.Group
 	var mu sync.Mutex
 	var seen keyedResult
@@ -45,7 +48,7 @@ func (l keyedLoad) consume(ctx context.Context, partitions int) (reads keyedRead
 	}
 	err := group.Wait()
 	slices.Sort(seen.latenciesMs)
-	reads.latency, reads.maxMs = percentiles{P50: seen.quantile(0.5), P99: seen.quantile(0.99)}, seen.quantile(1)
+	reads.latency, reads.maxMs = seen.percentiles(), seen.quantile(1)
 	return reads, err
 }
 
@@ -66,6 +69,7 @@ func (l keyedLoad) poll(ctx context.Context, offsets map[int32]kgo.Offset, read 
 var endToEnd = []metric{
 	{name: "end to end p50 ms", of: func(s sample) float64 { return s.cloud.reads.latency.P50 }},
 	{name: "end to end p99 ms", of: func(s sample) float64 { return s.cloud.reads.latency.P99 }},
+	{name: "end to end p99.9 ms", of: func(s sample) float64 { return s.cloud.reads.latency.P999 }},
 	{name: "end to end max ms", of: func(s sample) float64 { return s.cloud.reads.maxMs }},
 	{name: "acknowledged records not read", detail: true, of: func(s sample) float64 {
 		return max(0, s.cloud.wholeBytes/keyedRecordBytes-s.cloud.reads.records)
