@@ -119,7 +119,7 @@ var mutantEdits = []edit{
 	{file: "storage/flush.go", find: `for _, s := range jobs[i].segments {`, with: `@ if mutant.Is("syncfs-skips-buffer") { break }`},
 	{file: "storage/buffer_file.go", find: `f.free(to)`, with: `@; if mutant.Is("buffer-frees-later-bytes") { f.free(math.MaxInt64) }`},
 	{file: "storage/truncate.go", find: `l.reshaping.Lock()`, with: `if mutant.Is("locks-swapped") { l.write.Lock(); @; l.write.Unlock() } else { @ }`},
-	{file: "storage/sync_journaled.go", find: `j.noteSynced(logs, position)`, with: `if mutant.Is("visit-covers-later-entries") { position = j.position() }; @`},
+	{file: "storage/sync_journaled.go", find: `j.noteSynced(logs, position)`, with: `if mutant.Is("visit-covers-later-entries") { j.mu.Lock(); position = j.end; j.mu.Unlock() }; @`},
 
 	// Frames of the journal that overlap.
 	{file: "storage/journal_frame.go", find: `w.err = cmp.Or(w.previous.wait(), err)`, with: `if mutant.Is("frame-counts-before-earlier") { w.previous = nil }; @`},
