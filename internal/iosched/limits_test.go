@@ -74,7 +74,8 @@ func TestStatedLimitsAreNotLearned(t *testing.T) {
 	for _, mibs := range []float64{16, 400} {
 		v := newQueuedDisk(1000)
 		v.budget.learner.stated = Limits{Operations: 100, Bytes: mibs * (1 << 20)}
-		if v.load(200, 10*time.Second); v.mibs() != mibs*usable || v.Stats().Budget.Operations != 100*usable {
+		v.load(200, 10*time.Second)
+		if v.mibs() != mibs*usable || v.Stats().Budget.Operations != 100*usable {
 			t.Errorf("%.0f MiB/s are stated, and the budget is %+v", mibs, v.Stats().Budget)
 		}
 	}

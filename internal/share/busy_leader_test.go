@@ -31,7 +31,8 @@ func TestOnlyALeaderWithFarFewerPollsShortensItsWaits(t *testing.T) {
 		if counts.busierElsewhere("g", c.later) != c.want || counts.busierElsewhere("other", c.later) {
 			t.Errorf("wrong for %+v", c)
 		}
-		if counts.advance(time.Hour); len(counts.now)+len(counts.before) > 0 {
+		counts.advance(time.Hour)
+		if len(counts.now)+len(counts.before) > 0 {
 			t.Error("a quiet group is not forgotten")
 		}
 	}

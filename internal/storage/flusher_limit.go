@@ -79,7 +79,8 @@ func (f *flusher) scaled(limit int64) int64 { return int64(float64(limit) * max(
 // adaptLimit chooses the limit on unflushed bytes, at the end of a round, by its duration. The
 // caller holds mu.
 func (f *flusher) adaptLimit(began, now time.Time) {
-	if f.speed = min(max(f.speed, 1)*speedStep, f.dir.disk.Speed()); now.Sub(began) > longRound {
+	f.speed = min(max(f.speed, 1)*speedStep, f.dir.disk.Speed())
+	if now.Sub(began) > longRound {
 		f.speed = 1 // the disk is overloaded, or has become slower. Without writes to the journal its budget does not notice.
 	}
 	switch {

@@ -63,7 +63,8 @@ func (s *journalSpeed) prefersSync(unsynced int64) bool {
 		return false
 	}
 	sooner := s.sync.samples == minSamples && s.sync.time < min(s.frame.time*4/5, s.frame.time-minGain)
-	if s.rounds++; sooner && s.rounds >= roundsPerFrameTrial || s.rounds >= roundsPerSyncTrial && unsynced <= maxEntryBytes {
+	s.rounds++
+	if sooner && s.rounds >= roundsPerFrameTrial || s.rounds >= roundsPerSyncTrial && unsynced <= maxEntryBytes {
 		s.rounds = 0
 		return !sooner
 	}

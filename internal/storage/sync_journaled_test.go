@@ -44,7 +44,8 @@ func TestCheckpointOfFewLogsSyncsOneAtATime(t *testing.T) {
 	j := r.journal()
 	r.round("a")
 	j.beginCheckpoint()
-	if must(j.step())(t); len(j.latest.pending) != 7 {
+	must(j.step())(t)
+	if len(j.latest.pending) != 7 {
 		t.Errorf("the first step has left %d of 8 logs", len(j.latest.pending))
 	}
 }

@@ -77,7 +77,8 @@ func (p *Pace) Holds(held int64, now, lock time.Duration) {
 func (p *Pace) learn(next poll, lock time.Duration) {
 	p.compare(next, lock)
 	p.last = next
-	if p.finished++; p.finished%pollsPerTrial == 0 {
+	p.finished++
+	if p.finished%pollsPerTrial == 0 {
 		p.serial = !p.serial
 	}
 	size := p.recordsIn(lock / 2)

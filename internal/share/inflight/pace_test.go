@@ -125,7 +125,8 @@ func TestOnlyASlowPollThatGrowsHasALongerLock(t *testing.T) {
 		var longer []int
 		w := new(pacedWorker)
 		for i := range 2 * pollsPerTrial {
-			if w.poll(500, c.work); w.lock != testLock {
+			w.poll(500, c.work)
+			if w.lock != testLock {
 				longer = append(longer, i)
 			}
 		}
