@@ -288,6 +288,7 @@ func TestWipedVoter(t *testing.T) {
 			}
 			c.awaitLog(2, "it has lost its data")
 			c.awaitQuorum(1, "[2 3] [1]")
+			c.settle() // node 1 sends its clients away if node 3 does not list it yet
 			c.kill(2)
 			wantCode(t, "a change with one voter", int16(c.connect(1).create("t", 1)), protocol.RequestTimedOut)
 			c.start(2)
