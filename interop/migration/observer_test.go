@@ -82,7 +82,9 @@ func (m *mixed) wantNoError(n *Node) {
 	m.t.Helper()
 	// A controller of Kafka that starts on a busy machine may fail to register with itself.
 	ownRegistration := regexp.MustCompile(fmt.Sprintf(`apiKey=CONTROLLER_REGISTRATION, apiVersion=\d+, clientId=%d,`, n.ID))
-	for line := range strings.Lines(n.Log()) {
+	// It also logs an error for each request that arrives between its election and its activation.
+	tooEarly := regexp.MustCompile(`.* ERROR .*\n.*NotControllerException.*\n`)
+	for line := range strings.Lines(tooEarly.ReplaceAllString(n.Log(), "")) {
 		if strings.Contains(line, " ERROR ") && !strings.Contains(line, "Exceptionally slow") && !ownRegistration.MatchString(line) {
 			m.t.Errorf("%v has logged: %s", n, line)
 		}
