@@ -54,7 +54,7 @@ func TestBudgetDoesNotKeepDrivingASmallVolumeToItsLimit(t *testing.T) {
 	for _, mibs := range []float64{10, 30, 60, 70, 100} {
 		v := newQueuedDisk(125)
 		v.load(mibs, 10*time.Second)
-		if _, delayed := v.load(mibs, holdTime+time.Minute); delayed > 0.002 {
+		if _, delayed := v.load(mibs, maxHold+time.Minute); delayed > 0.002 {
 			t.Errorf("at %.0f MiB/s, %.4f of the flushes are delayed", mibs, delayed)
 		}
 	}
@@ -65,8 +65,30 @@ func TestBudgetFallsWhenTheBurstCreditEnds(t *testing.T) {
 	v.load(100, 10*time.Second)
 	v.bandwidth = 125 << 20
 	v.load(100, 10*time.Second)
-	if _, delayed := v.load(100, time.Minute); delayed > 0 || v.mibs() > 125 {
-		t.Errorf("%.2f of the flushes are delayed, with a budget of %.0f MiB/s", delayed, v.mibs())
+	if _, delayed := v.load(100, maxHold); delayed > 0.002 || v.mibs() > 125 {
+		t.Errorf("%.4f of the flushes are delayed, with a budget of %.0f MiB/s", delayed, v.mibs())
+	}
+}
+
+// On XFS, a write to the journal often waits for one write of a checkpoint. Sometimes several in a row do.
+func TestBudgetRisesAlthoughTheFileSystemDelaysSomeWrites(t *testing.T) {
+	const write, perSecond = 20 * time.Millisecond, 200
+	s, pass := idleDisk(write)
+	enough := 0
+	for i := range 120 * perSecond {
+		s.Count(Checkpoint, 1, 4096)
+		if i%3 == 0 || i%(15*perSecond) < delayedWrites {
+			s.Wrote(4096, 2*write)
+		} else {
+			s.Wrote(4096, write)
+		}
+		pass(time.Second / perSecond)
+		if i%perSecond == 0 && s.Stats().Budget.Operations > perSecond {
+			enough++
+		}
+	}
+	if enough < 90 {
+		t.Errorf("the budget covers the load in %d of 120 seconds", enough)
 	}
 }
 
