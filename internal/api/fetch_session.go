@@ -16,6 +16,10 @@ import (
 // evicted by any session. A session older than this can be evicted by a larger one.
 const sessionStale = 2 * time.Minute
 
+// searchPause is the time for which a full cache is not searched again. A Java consumer without a
+// session asks for one with each fetch, and a search holds up the fetches of all others.
+const searchPause = time.Second
+
 // fetchKey names a partition in a fetch: by the topic's id from version 13,
 // by its name before. The other field is empty.
 type fetchKey struct {
@@ -161,6 +165,9 @@ type FetchSessions struct {
 	mu         sync.Mutex
 	sessions   map[int32]*fetchSession
 	partitions int // total over all sessions
+	// searched is the time of the last search that found nothing to evict for a session with searchedFor partitions.
+	searched    time.Time
+	searchedFor int
 }
 
 // maxSessionPartitions limits the partitions of all sessions to about 200 MB.
@@ -225,6 +232,9 @@ func (c *FetchSessions) newID() int32 {
 
 // evict tries to free a slot for a session with size partitions.
 func (c *FetchSessions) evict(now time.Time, size int) bool {
+	if size <= c.searchedFor && now.Sub(c.searched).Abs() < searchPause {
+		return false
+	}
 	var oldest, smallest *fetchSession
 	for _, s := range c.sessions {
 		if oldest == nil || s.used.Before(oldest.used) {
@@ -240,6 +250,7 @@ func (c *FetchSessions) evict(now time.Time, size int) bool {
 	case smallest != nil && smallest.size < size:
 		c.drop(smallest)
 	default:
+		c.searched, c.searchedFor = now, size
 		return false
 	}
 	return true

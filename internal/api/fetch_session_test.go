@@ -264,3 +264,18 @@ func TestBudgetOfFetchSessions(t *testing.T) {
 		t.Errorf("with a stale session: %v", got)
 	}
 }
+
+func TestFullCacheIsSearchedOnceASecond(t *testing.T) {
+	sessions, clock := newTestSessions(1)
+	old := open(t, sessions, wanted("a", 1))
+	clock.now = old.used.Add(sessionStale)
+	for _, c := range []struct {
+		after time.Duration
+		gets  bool
+	}{{0, false}, {searchPause / 2, false}, {searchPause / 2, true}} {
+		clock.now = clock.now.Add(c.after)
+		if got := sessions.create("app", false, wanted("b", 1)); (got != nil) != c.gets {
+			t.Errorf("%v after the last use of the old session, the new one got a slot: %v", clock.now.Sub(old.used), got != nil)
+		}
+	}
+}
