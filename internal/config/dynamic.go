@@ -159,11 +159,14 @@ func (b *Broker) checkTogether(changes map[string]string, perBroker bool) *Error
 	if !perBroker {
 		node, all = b.values.perNode, changes
 	}
-	next, fail := newBroker(newValues(b.values.static, node, all))
+	next, fail := newBroker(b.values.altered(node, all))
 	if fail != nil {
 		return fail
 	}
 	for _, name := range threadPools {
+		if b.values.followsMachine(name) || next.values.followsMachine(name) {
+			continue // a change that Kafka's default allows must work on any machine
+		}
 		if fail := checkThreads(name, b.values.int64(name), next.values.int64(name)); fail != nil {
 			return fail
 		}

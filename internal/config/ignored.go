@@ -72,7 +72,7 @@ func (b *Broker) validAlone(changes map[string]string, source Source) (valid map
 // only after another one.
 func (b *Broker) validTogether(all DynamicValues) (*Broker, []Ignored) {
 	build := func(d DynamicValues) (*Broker, *Error) {
-		return newBroker(newValues(b.values.static, d.PerNode, d.ClusterWide))
+		return newBroker(b.values.altered(d.PerNode, d.ClusterWide))
 	}
 	if next, fail := build(all); fail == nil {
 		return next, nil
@@ -233,6 +233,6 @@ func (b *Broker) wouldKeepMore(key, value string) bool {
 	if checkBrokerType(key, value) != nil {
 		return true
 	}
-	other, fail := newBroker(newValues(b.values.static, map[string]string{key: value}, nil))
+	other, fail := newBroker(b.values.altered(map[string]string{key: value}, nil))
 	return fail != nil || deletionOf(key).keepsMore(other, b)
 }

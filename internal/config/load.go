@@ -29,6 +29,8 @@ type Sources struct {
 	DefaultsName string
 	// ReadFile reads the files of config providers and of KAFKA_SSL_*_CREDENTIALS; it may be nil.
 	ReadFile func(name string) ([]byte, error)
+	// Machine raises some defaults.
+	Machine Machine
 }
 
 // Origin says which source set a node's value of a key.
@@ -93,6 +95,7 @@ func Load(s Sources) (*Broker, error) {
 		return nil, fail
 	}
 	v := newValues(static, nil, nil)
+	v.machine = s.Machine
 	if err := v.refuse(); err != nil {
 		return nil, err
 	}

@@ -34,6 +34,7 @@ func newBroker(v *values) (*Broker, *Error) {
 		return nil, fail
 	}
 	v.derive(b.Standalone())
+	v.deriveFromMachine()
 	if v.has("broker.rack") {
 		rack := v.str("broker.rack")
 		b.Rack = &rack

@@ -25,8 +25,9 @@ type values struct {
 	// node have priority over those of the cluster, and those over values set
 	// at the start. An altered key hides its synonyms at lower levels.
 	effective map[string]string
-	// derived holds the defaults that depend on other keys.
+	// derived holds the defaults that depend on other keys, or on the machine.
 	derived map[string]string
+	machine Machine
 }
 
 func newValues(static map[string]setting, perNode, clusterWide map[string]string) *values {
@@ -46,6 +47,13 @@ func newValues(static map[string]setting, perNode, clusterWide map[string]string
 		maps.Copy(v.effective, level)
 	}
 	return v
+}
+
+// altered returns the values of the same node with other alterations.
+func (v *values) altered(perNode, clusterWide map[string]string) *values {
+	next := newValues(v.static, perNode, clusterWide)
+	next.machine = v.machine
+	return next
 }
 
 // synonymGroups are groups of synonyms, highest priority first.

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -113,6 +114,7 @@ func (f *serveFlags) load(s cli.Streams) (*config.Broker, error) {
 	if f.container {
 		sources.Defaults = container.Defaults(os.DirFS("/"), sources.Defaults)
 	}
+	sources.Machine = config.Machine{Cores: runtime.GOMAXPROCS(0), Memory: machineMemory(os.DirFS("/"))}
 	sources.Flags = map[string]string{}
 	if len(f.users) > 0 {
 		sources.Flags["ottla.bootstrap.scram"] = strings.Join(f.users, ",")
