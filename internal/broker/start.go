@@ -203,6 +203,7 @@ func (n *Node) openStorage(ctx context.Context) (err error) {
 		JournalMaxBytes: n.static.Ottla.JournalMaxBytes(len(n.static.LogDirs)), BufferBytes: n.static.Ottla.WriteBufferBytes(),
 		OpenFilesMax: openFiles, OpenFilesLimit: openFilesLimit, LentFiles: &n.lentFiles,
 		SegmentsMax: config.MemorySegments.Of(n.static.Ottla.MemoryMax) / storage.SegmentMemory, QuotaDelay: n.quotaDelay,
+		Copiers:      n.static.Machine().Parallel(),
 		DiskLimits:   iosched.Limits{Operations: float64(n.static.Ottla.DiskOperations), Bytes: float64(n.static.Ottla.DiskBytes)},
 		ReserveBytes: n.static.Ottla.DiskReserve, ScrubInterval: n.static.Ottla.ScrubInterval,
 		Default: defaults, Logs: n.static.Logs, HighWatermarkInterval: n.static.Replication.CheckpointInterval,

@@ -18,11 +18,13 @@ import (
 // Its goroutine seals the frame under journal.mu, and does not need that lock again. So a holder of
 // journal.mu may wait for the end of a write.
 type frameWrite struct {
-	file   vfs.File
+	file vfs.File
+	// frame gets its header and its checksum only in write, so that the next round does not wait for that.
 	frame  []byte
 	offset int64
-	// end is the position after the frame.
-	end int64
+	// The header has id, position and start. end is the position after the frame.
+	id                   logfile.JournalID
+	position, start, end int64
 	// previous is the write before this one, or nil.
 	previous *frameWrite
 	// err may be read once done is closed.
@@ -128,13 +130,13 @@ func (j *journal) seal(writer *frameWriter, frame []byte, start int64, version l
 		return nil, err
 	}
 	position, _ := j.place(len(frame))
-	frame = j.id.SealFrame(frame, position, start)
-	j.end = position + int64(len(frame))
+	j.end = position + int64(logfile.PaddedLen(len(frame)))
 	j.endOf[version] = j.end
 	j.noteUse()
-	j.dir.disk.Count(iosched.Journal, 1, int64(len(frame)))
+	j.dir.disk.Count(iosched.Journal, 1, j.end-position)
 	j.last = &frameWrite{
-		file: writer.file, frame: frame, offset: logfile.JournalBlock + j.offset(position), end: j.end,
+		file: writer.file, frame: frame, offset: logfile.JournalBlock + j.offset(position),
+		id: j.id, position: position, start: start, end: j.end,
 		previous: j.last, done: make(chan struct{}),
 	}
 	writer.last = j.last
@@ -144,6 +146,7 @@ func (j *journal) seal(writer *frameWriter, frame []byte, start int64, version l
 // write makes a sealed frame durable, and counts its jobs as flushed before the write ends.
 func (j *journal) write(w *frameWrite, jobs []journalJob) error {
 	defer close(w.done)
+	w.frame = w.id.SealFrame(w.frame, w.position, w.start)
 	began := j.dir.env.now()
 	err := j.writeAt(w.file, w.frame, w.offset)
 	took := j.dir.env.now().Sub(began)

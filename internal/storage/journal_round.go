@@ -3,7 +3,6 @@ package storage
 import (
 	"time"
 
-	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 	"ottla/internal/xsync"
@@ -21,6 +20,8 @@ type journalJob struct {
 	end   int64
 	// newFolder is true if a power loss may still take the folder of the log.
 	newFolder bool
+	// at is the place of its batches in the frame.
+	at int
 }
 
 // flush writes those logs of a round to the journal that suit it, and notifies their owners. It moves
@@ -129,7 +130,7 @@ func (l *Log) beginJournalJob() (journalJob, bool) {
 	if l.durableUpToActive() && s.size > s.synced {
 		if file := s.file.TryAcquire(); file != nil {
 			entry := logfile.JournalEntry{PartitionKey: l.key(), TopicID: l.tp.TopicID, Segment: s.base, Pos: from}
-			return journalJob{l, s, file, entry, int(bytes), l.end, l.flushState.newFolder}, true
+			return journalJob{log: l, segment: s, file: file, entry: entry, bytes: int(bytes), end: l.end, newFolder: l.flushState.newFolder}, true
 		}
 	}
 	l.flushing.Unlock()
@@ -214,13 +215,13 @@ func (j *journal) sealEntries(jobs []journalJob, size int) bool {
 	writer, position := j.freeWriter(), j.end
 	frame, version := j.beginFrame(writer, size)
 	for i := range jobs {
-		var ok bool
-		if frame, ok = jobs[i].appendTo(frame); !ok {
-			return false
-		}
+		frame = jobs[i].appendTo(frame)
 		if jobs[i].newFolder {
 			version = max(version, logfile.JournalV2)
 		}
+	}
+	if !j.copyBatches(jobs, frame) {
+		return false
 	}
 	if _, err := j.seal(writer, frame, j.start.Load(), version); err != nil {
 		return false
@@ -261,25 +262,6 @@ func fitting(jobs []journalJob, limit int) (_ []journalJob, size int) {
 		size += entry
 	}
 	return jobs, size
-}
-
-// appendTo adds the job's entry to a frame, and returns false if the bytes cannot be read or are
-// damaged. It reads them from the buffer or the page cache. It checks their CRC, because the kernel may
-// drop a page that it could not write. A sync of the segment then reports the error.
-func (job *journalJob) appendTo(frame []byte) ([]byte, bool) {
-	if job.bytes == 0 {
-		return frame, true // an entry without batches would make the earlier entries obsolete
-	}
-	frame = job.entry.AppendHeader(frame, job.bytes)
-	rest := frame[len(frame) : len(frame)+job.bytes]
-	err := logfile.ReadFull(job.file, rest, job.entry.Pos)
-	for err == nil && len(rest) > 0 {
-		var b record.Batch
-		if b, rest, err = record.Next(rest); err == nil {
-			err = b.CheckCRC()
-		}
-	}
-	return frame[:len(frame)+job.bytes], err == nil
 }
 
 // noteSealed records that the segment's bytes are in a sealed frame. The caller holds journal.mu, so a
