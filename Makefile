@@ -237,6 +237,10 @@ bench-cloud: ## compare with Apache Kafka on modelled cloud volumes (as root on 
 	scripts/peers.sh cloud
 	cd bench && $(GO) run . -cloud $(BENCH)
 
+.PHONY: bench-ceiling
+bench-ceiling: ## show at which rate each stage of a node with 32 cores is full (on Linux, 2 minutes, 4 GB of memory)
+	cd bench && $(GO) run . -ceiling $(BENCH)
+
 .PHONY: bench-tables
 bench-tables: ## compare memory and CPU of `topic export` with DuckDB, and of `table write` with Connect's Iceberg sink (5 minutes)
 	OTTLA_TEST=long scripts/peers.sh

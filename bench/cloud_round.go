@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"time"
@@ -152,7 +150,11 @@ func (b *cloudBroker) tasks(measured context.Context, c *cloudCase, k kind, work
 	}
 	if dir := b.options.cloud.profile; dir != "" && k.program() == ottla && !c.restarts {
 		list = append(list, func() error {
-			return b.profile(b.ctx, filepath.Join(dir, fmt.Sprintf("%s-%s.pprof", c.name, k)), b.options.duration)
+			data, err := cpuProfile(b.ctx, b.processes()[0], b.options.duration)
+			if err != nil {
+				return err
+			}
+			return saveProfile(filepath.Join(dir, fmt.Sprintf("%s-%s.pprof", c.name, k)), data)
 		})
 	}
 	return list
@@ -196,26 +198,4 @@ func (b *cloudBroker) readEachSecond(ctx context.Context) (readings [][]volume.C
 		}
 		_ = rest(ctx, time.Until(began.Add(time.Duration(len(readings))*time.Second))) // the next reading is the last
 	}
-}
-
-// profile saves a CPU profile of the first node.
-func (b *cloudBroker) profile(ctx context.Context, file string, d time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, d+time.Minute)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("%s/debug/pprof/profile?seconds=%d", b.processes()[0].HTTP, max(1, d/time.Second)), nil)
-	if err != nil {
-		return err
-	}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return err
-	}
-	body, err := io.ReadAll(response.Body)
-	if err = cmp.Or(err, response.Body.Close(), os.MkdirAll(filepath.Dir(file), 0o755)); err != nil {
-		return err
-	}
-	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("CPU profile: %s: %s", response.Status, body)
-	}
-	return os.WriteFile(file, body, 0o644)
 }

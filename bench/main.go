@@ -12,7 +12,8 @@
 //
 // Start reading at defaults.go and cases.go (the cases), then run.go (how they run),
 // side.go (the brokers), floor.go (the minimum work of a broker),
-// report.go. The cases on modelled cloud volumes, `make bench-cloud`, begin at cloud_cases.go.
+// report.go. The cases on modelled cloud volumes, `make bench-cloud`, begin at cloud_cases.go,
+// and `make bench-ceiling` begins at ceiling.go.
 package main
 
 import (
@@ -44,6 +45,7 @@ type options struct {
 	before   string
 	cluster  bool
 	tier     bool
+	ceiling  bool
 	cloud    cloudOptions
 
 	outages, kafkaOutages int
@@ -110,6 +112,7 @@ func parseFlags(args []string) (*options, error) {
 	f.StringVar(&sides, "sides", "kafka,ottla,floor,ottla-page-cache,floor-page-cache", "what is measured; without kafka there are no ratios")
 	f.BoolVar(&o.cluster, "cluster", false, "run the cases of three nodes instead of those of one")
 	f.BoolVar(&o.tier, "tier", false, "run the cases of tiered storage instead")
+	f.BoolVar(&o.ceiling, "ceiling", false, "calculate what limits a node with 32 cores instead; takes -rounds, -duration, -ottla, -set and -profile")
 	f.IntVar(&o.outages, "outages", 30, "with -cluster: how often a round takes a node of Ottla away")
 	f.IntVar(&o.kafkaOutages, "kafka-outages", 3, "the same for Kafka, where each takes about half a minute")
 	f.Func("ottla", "`path` of the build of Ottla to measure (default: build this one)", func(path string) error { return os.Setenv("OTTLA_BINARY", path) })
@@ -145,6 +148,9 @@ func parseFlags(args []string) (*options, error) {
 // listed at the end; the results of the others are still printed.
 func runAll(ctx context.Context, o *options) error {
 	defer o.shared.stop()
+	if o.ceiling {
+		return runCeiling(ctx, o)
+	}
 	run := runCases
 	if o.cloud.on {
 		run = runCloud

@@ -28,8 +28,10 @@ type scopeError string
 // TempDir creates a folder that is removed with the scope. BENCH_DIR selects
 // the file system: use it if /tmp is in memory, because the data must be on a
 // disk.
-func (s *scope) TempDir() string {
-	dir, err := os.MkdirTemp(os.Getenv("BENCH_DIR"), "ottla-bench-")
+func (s *scope) TempDir() string { return s.tempDirIn(os.Getenv("BENCH_DIR")) }
+
+func (s *scope) tempDirIn(parent string) string {
+	dir, err := os.MkdirTemp(parent, "ottla-bench-")
 	if err != nil {
 		s.Fatal(err)
 	}
