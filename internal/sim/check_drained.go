@@ -13,6 +13,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/storage"
 	"ottla/internal/tier/extent"
+	"ottla/internal/wallclock"
 )
 
 // awaitDrained checks that a cluster at rest uploads, evicts and deletes all that it should.
@@ -22,6 +23,9 @@ func (w *world) awaitDrained() {
 	c := w.settings()
 	// The objects of a deleted topic may wait for some sweeps, and then for the expiry of points.
 	limit := time.Now().Add(convergeTimeout + 8*c.Bucket.SweepInterval + 4*(c.Backup.Retention+6*c.Backup.Interval))
+	if w.plan.HasWrongClocks() { // after a run with a clock that was behind, a start may count its stop only an hour later
+		limit = limit.Add(wallclock.LongStopWait)
+	}
 	err := w.drained()
 	for ; err != nil && time.Now().Before(limit); err = w.drained() {
 		time.Sleep(max(time.Second, c.Remote.TaskInterval))
