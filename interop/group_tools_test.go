@@ -203,7 +203,7 @@ func groupCommandRuns() []toolRun {
 	}
 	return []toolRun{
 		run(false, "group list", `(?m)^classic\s+classic\s+Stable\s+consumer\s+1$`, `(?m)^consumer\s+consumer\s+Stable`, `(?m)^idle\s+classic\s+Empty`),
-		run(false, "group list --state Empty --type classic", `^NAME.*\nidle .*\n$`),
+		run(false, "group list --state Empty --type classic", `^NAME.*\nidle .*\n(\ngroups in trouble|$)`),
 		run(false, "group describe classic consumer", `classic  classic  Stable  assignor range  coordinator 1\n`,
 			`member-of-classic-\S+\s+-\s+member-of-classic\s+/127\.0\.0\.1\s+goods:0-1`, `consumer  consumer  Stable  assignor uniform  coordinator 1  epoch \d+\n`),
 		run(true, "group describe idle nobody", `no members`, `group nobody: GROUP_ID_NOT_FOUND`),
