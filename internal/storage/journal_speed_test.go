@@ -8,7 +8,7 @@ import (
 // Each phase has the times of a frame and of a sync in µs, and the way that at least 98 % of its last rounds should take.
 func TestOneLogTakesTheWayThatIsSooner(t *testing.T) {
 	type phase struct {
-		frame, sync time.Duration
+		frame, sync int
 		syncs       bool
 	}
 	for name, phases := range map[string][]phase{
@@ -22,7 +22,7 @@ func TestOneLogTakesTheWayThatIsSooner(t *testing.T) {
 	} {
 		var s journalSpeed
 		for range minSamples {
-			s.syncedLog(phases[0].sync * time.Microsecond)
+			s.syncedLog(time.Duration(phases[0].sync) * time.Microsecond)
 		}
 		for i, p := range phases {
 			const rounds, last = 4 * roundsPerSyncTrial, roundsPerSyncTrial
@@ -30,9 +30,9 @@ func TestOneLogTakesTheWayThatIsSooner(t *testing.T) {
 			for round := range rounds {
 				syncs := s.prefersSync(0)
 				if syncs {
-					s.syncedLog(p.sync * time.Microsecond)
+					s.syncedLog(time.Duration(p.sync) * time.Microsecond)
 				} else {
-					s.wroteFrame(p.frame * time.Microsecond)
+					s.wroteFrame(time.Duration(p.frame) * time.Microsecond)
 				}
 				if round >= rounds-last && syncs == p.syncs {
 					right++
