@@ -238,7 +238,7 @@ bench-cloud: ## compare with Apache Kafka on modelled cloud volumes (as root on 
 	cd bench && $(GO) run . -cloud $(BENCH)
 
 .PHONY: bench-ceiling
-bench-ceiling: ## show at which rate each stage of a node with 32 cores is full (on Linux, 2 minutes, 4 GB of memory)
+bench-ceiling: ## show at which rate each stage of a node with 32 cores is full (on Linux, 2 minutes)
 	cd bench && $(GO) run . -ceiling $(BENCH)
 
 .PHONY: bench-tables
