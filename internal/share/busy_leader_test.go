@@ -9,8 +9,8 @@ import (
 func TestALeaderReportsItsPollsOnceInAPeriod(t *testing.T) {
 	var c pollCounts
 	var got []int64
-	for _, tenths := range []time.Duration{0, 1, 2, 10, 11, 20, 40, 50} {
-		got = append(got, c.gave("g", tenths*pollsPeriod/10))
+	for _, tenths := range []int{0, 1, 2, 10, 11, 20, 40, 50} {
+		got = append(got, c.gave("g", time.Duration(tenths)*pollsPeriod/10))
 	}
 	if want := []int64{0, 0, 0, 3, 0, 2, 0, 1}; !slices.Equal(got, want) {
 		t.Errorf("it reports %v, want %v", got, want)
