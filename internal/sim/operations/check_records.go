@@ -113,6 +113,12 @@ func checkContent(t *topic, known record, got *kgo.Record) {
 func (w *world) admit(t *topic, got *kgo.Record) record {
 	label := labelOf(got)
 	i := slices.IndexFunc(w.expected, func(a arrival) bool { return a.to == t.name && a.label == label && w.mayArrive(a, got.Timestamp) })
+	if at := (position{got.Partition, got.Offset}); w.standby != nil && w.wasOverlooked(t, label, at) {
+		t.handled[at], t.repeatable = true, append(t.repeatable, at) // its groups may have passed it
+		if i < 0 {
+			return record{content: w.messages[label].content(), position: at, time: got.Timestamp}
+		}
+	}
 	if i < 0 {
 		w.failUnexpected(t, label)
 	}
@@ -125,15 +131,29 @@ func (w *world) admit(t *topic, got *kgo.Record) record {
 		w.note(delivered, label)
 	}
 	r := record{content: a.content, position: position{got.Partition, got.Offset}, time: got.Timestamp, bare: header(got, idHeader) == ""}
-	if w.settings.compacted(t.name) && !r.isLetter() && !a.reverts && t.hasNewer(r.message, r.partition) {
+	if w.settings.compacted(t.name) && !r.isLetter() && !a.reverts && t.hasNewerBefore(r) {
 		fail(revived, t.name, "%s has replaced a newer value or the deletion of key %s", r.id, r.key)
 	}
 	return r
 }
 
-// hasNewer looks at one partition. Between partitions Kafka has no order.
-func (t *topic) hasNewer(m *message, partition int32) bool {
-	return t.any(func(r record) bool { return r.partition == partition && r.key == m.key && r.number > m.number })
+// wasOverlooked reports whether compaction took a record before any read. The other site may still have it.
+func (w *world) wasOverlooked(t *topic, label string, at position) bool {
+	m := w.messages[label]
+	if m == nil || m.aborted || m.team != teamOf(t.name) || w.has(cancelled, label) || !w.settings.compacted(t.name) {
+		return false
+	}
+	replaces := func(r record) bool {
+		return r.partition == at.partition && r.offset > at.offset && r.key == m.key && r.number > m.number
+	}
+	return t.any(replaces) && !t.any(func(r record) bool { return r.label == label })
+}
+
+// hasNewerBefore looks at one partition. Between partitions Kafka has no order.
+func (t *topic) hasNewerBefore(later record) bool {
+	return t.any(func(r record) bool {
+		return r.partition == later.partition && r.offset < later.offset && r.key == later.key && r.number > later.number
+	})
 }
 
 func (w *world) mayArrive(a arrival, at time.Time) bool {
