@@ -27,8 +27,13 @@ func useCores(n int) (restore func(), _ error) {
 	return func() { _ = setAffinity(&all) }, setAffinity(&some) // the same call has just worked
 }
 
+// setAffinity visits the threads twice, because one that starts meanwhile may inherit the old cores.
 func setAffinity(cores *unix.CPUSet) error {
 	defer runtime.SetDefaultGOMAXPROCS()
+	return errors.Join(setAffinityOfThreads(cores), setAffinityOfThreads(cores))
+}
+
+func setAffinityOfThreads(cores *unix.CPUSet) error {
 	threads, err := os.ReadDir("/proc/self/task")
 	for _, thread := range threads {
 		id, _ := strconv.Atoi(thread.Name()) // each name is a number
