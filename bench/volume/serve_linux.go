@@ -112,12 +112,16 @@ func (s *server) attach(file string) error {
 	}
 	s.loop = strings.TrimSpace(string(out))
 	s.undo = append(s.undo, func() error { return target.Run("losetup", "--detach", s.loop) })
-	for _, name := range []string{"read_ahead_kb", "max_sectors_kb"} {
+	for _, name := range []string{"read_ahead_kb", "max_sectors_kb", "write_cache"} {
 		old, err := os.ReadFile(s.setting(name))
 		if err != nil {
 			return err
 		}
 		s.undo = append(s.undo, func() error { return os.WriteFile(s.setting(name), old, 0) })
+	}
+	// A cloud volume has no volatile cache, so Linux sends it no flushes. A flush of the loop device would wait for all writes in flight.
+	if err := os.WriteFile(s.setting("write_cache"), []byte("write through"), 0); err != nil {
+		return err
 	}
 	return os.WriteFile(s.setting("max_sectors_kb"), []byte(strconv.Itoa(maxOperationKiB)), 0)
 }
