@@ -141,6 +141,17 @@ func (l *backlog) work(start func(context.Context) error, done func(partition in
 	}}
 }
 
+// eachReader returns work that runs read for all readers of a backlog at once.
+func eachReader(read func(ctx context.Context, reader int) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		group, ctx := errgroup.WithContext(ctx)
+		for reader := range backlogReaders {
+			group.Go(func() error { return read(ctx, reader) })
+		}
+		return group.Wait()
+	}
+}
+
 // readBacklog lets consumers read a backlog again and again, each time from the volume.
 func readBacklog(b *cloudBroker) (*background, error) {
 	l, err := b.newBacklog(min(b.options.duration, time.Duration(b.options.cloud.slow*float64(8*time.Second))))
@@ -148,18 +159,12 @@ func readBacklog(b *cloudBroker) (*background, error) {
 		return nil, err
 	}
 	var records atomic.Int64
-	start := func(ctx context.Context) error {
-		group, ctx := errgroup.WithContext(ctx)
-		for reader := range backlogReaders {
-			group.Go(func() (err error) {
-				for err == nil {
-					err = l.readOnce(ctx, reader, &records)
-				}
-				return err
-			})
+	start := eachReader(func(ctx context.Context, reader int) (err error) {
+		for err == nil {
+			err = l.readOnce(ctx, reader, &records)
 		}
-		return group.Wait()
-	}
+		return err
+	})
 	done := func(context.Context) (int, error) { return int(records.Load()) * backlogRecordBytes, nil }
 	return &background{start: start, done: done, bytes: backlogPartitions * l.partitionBytes(), endless: true}, nil
 }

@@ -83,13 +83,7 @@ func drainBacklog(b *cloudBroker) (*background, error) {
 		return nil, err
 	}
 	var records atomic.Int64
-	start := func(ctx context.Context) error {
-		group, ctx := errgroup.WithContext(ctx)
-		for reader := range backlogReaders {
-			group.Go(func() error { return l.readOnce(ctx, reader, &records) })
-		}
-		return group.Wait()
-	}
+	start := eachReader(func(ctx context.Context, reader int) error { return l.readOnce(ctx, reader, &records) })
 	done := func(context.Context) (int, error) { return int(records.Load()) * backlogRecordBytes, nil }
 	return &background{start: start, done: done, bytes: backlogPartitions * l.partitionBytes()}, nil
 }
