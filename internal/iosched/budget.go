@@ -11,7 +11,7 @@ import (
 //
 //  1. The budget assumes a little less than the smallest common cloud volume offers: assumedBytes a
 //     second, and five operations in the time of two writes. It learns if the disk can do more (limits.go).
-//     Flushes keep the assumed distance on any disk, because more of them would mostly cost CPU.
+//     Under steady load two flushes are in flight on any disk, because more of them would mostly cost CPU.
 //  2. All I/O is charged to it, and may leave it in debt. So nothing is spare on a busy disk.
 //  3. A disk may be slower than that. If several writes in a row take much longer than usual, nothing is
 //     spare for a while. The same happens when the processors are busy.
@@ -56,9 +56,21 @@ const (
 	jitter = 500 * time.Microsecond
 )
 
-func (b *budget) turnTime() time.Duration { return max(b.usual*2/5, minTurnTime) }
+func (b *budget) turnTime() time.Duration { return max(b.usual/2, minTurnTime) }
 
-func (b *budget) assumed() Limits { return Limits{1 / b.turnTime().Seconds(), assumedBytes} }
+func (b *budget) assumed() Limits {
+	return Limits{1 / max(b.usual*2/5, minTurnTime).Seconds(), assumedBytes}
+}
+
+// operationsFor estimates what a volume counts for a step of background work: one operation for each
+// MinStep bytes, and one for the file system's own record of the change.
+func operationsFor(r Request) int {
+	operations := int((r.Bytes + MinStep - 1) / MinStep)
+	if r.Kind != Read && r.Kind != Upload && r.Kind != Scrub {
+		operations++
+	}
+	return operations
+}
 
 func (b *budget) limits() Limits { return b.learner.limits(b.assumed()) }
 

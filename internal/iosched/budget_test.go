@@ -19,7 +19,7 @@ func TestSpareOperationsAreSpacedAfterABurst(t *testing.T) {
 	for i := range 3 * MaxOverlap {
 		var want time.Duration
 		if i >= MaxOverlap {
-			want = 8 * time.Millisecond
+			want = 10 * time.Millisecond
 		}
 		wait, soon := s.NextSpare()
 		if wait != want || !soon {
@@ -53,6 +53,27 @@ func TestBackgroundWorkUsesTheBudget(t *testing.T) {
 	pass(maxOwedTime + maxSavedTime)
 	if !s.Spares(MaxStep) {
 		t.Error("the debt has outlasted the work")
+	}
+}
+
+// A volume with three writes in flight allows 150 operations a second at 20 ms. It counts two for each step here.
+func TestFlushesLeaveRoomForTheCommitsOfBackgroundWork(t *testing.T) {
+	s, pass := idleDisk(20 * time.Millisecond)
+	s.budget.learner.stated.Operations = 150
+	operations := 0
+	for ms := range 10_000 {
+		if ms%40 == 0 {
+			_ = s.Do(Request{Kind: Checkpoint, Bytes: MinStep}, func() error { return nil })
+			operations += 2
+		}
+		if wait, soon := s.NextSpare(); soon && wait == 0 {
+			s.Count(Journal, 1, 4096)
+			operations++
+		}
+		pass(time.Millisecond)
+	}
+	if operations < 1200 || operations > 1300 {
+		t.Errorf("%d operations in 10 s, want 85 %% of 1,500", operations)
 	}
 }
 

@@ -124,7 +124,7 @@ func TestBackgroundWorkTakesNoTurnsOfFlushesOnALargeVolume(t *testing.T) {
 	first := second()
 	second()
 	second()
-	if later := second(); first > 55 || later < 120 || later > 130 {
-		t.Errorf("%d flushes in the first second and %d later, want about 50 and 125", first, later)
+	if later := second(); first > 55 || later < 95 || later > 105 {
+		t.Errorf("%d flushes in the first second and %d later, want about 50 and 100", first, later)
 	}
 }

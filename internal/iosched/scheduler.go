@@ -115,7 +115,7 @@ func (s *Scheduler) finish(r Request, cost int64, waited time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.counts[r.Kind].add(1, r.Bytes, waited)
-	s.budget.charge(s.now(), r.Kind, 1, r.Bytes)
+	s.budget.charge(s.now(), r.Kind, operationsFor(r), r.Bytes)
 	s.inFlight -= cost
 	s.admit(false)
 }
