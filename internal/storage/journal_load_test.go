@@ -110,6 +110,11 @@ func TestJournalGrowsAtThePaceOfTheRounds(t *testing.T) {
 	if grown := grownAfter(100); grown < ringParts*(j.end-from)-iosched.MaxStep || grown > ringParts*(j.end-from)+iosched.MaxStep {
 		t.Errorf("the file has grown by %d bytes while the rounds wrote %d", grown, j.end-from)
 	}
+	for range 20 {
+		if grown := grownAfter(1); grown%iosched.MaxStep != 0 {
+			t.Fatalf("a step of %d bytes; frames wait for each step, so they should be large", grown)
+		}
+	}
 }
 
 func TestJournalFollowsTheLoad(t *testing.T) {
