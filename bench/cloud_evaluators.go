@@ -19,7 +19,7 @@ func evaluatorLoads() []cloudCase {
 		return cloudCase{
 			name: "omb-" + name, about: fmt.Sprintf("%d producers and consumers, %d partitions, %s", clients, partitions, about),
 			partitions: partitions, producers: clients, style: s, rates: []float64{16}, p99: p99, cluster: true,
-			leadIn: 15 * time.Second, // the members of a group join one after the other
+			leadIn: dirtyExpiry + 2*time.Second, // the group has formed by then, and what the start has left dirty is written
 		}
 	}
 	drain, retention := load("drain", "beside a backlog that is read once", 48, 4, evaluatorNoKeys), load("retention", "when retention begins to delete", cloudPartitions, 4, evaluatorNoKeys)

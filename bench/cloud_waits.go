@@ -13,8 +13,8 @@ const (
 	// slowWrite is the latency of the volumes in the cases that count writes. The CPU and the network
 	// take little time beside it, so the time of a call tells for how many writes in a row it has waited.
 	slowWrite = 20 * time.Millisecond
-	// slowLeadIn lets Ottla finish its journal before the first call. On these volumes that takes about ten seconds.
-	slowLeadIn = 15 * time.Second
+	// slowLeadIn lets Ottla finish its journal before the first call. At the rate of the other producers that takes about 25 seconds.
+	slowLeadIn = 28 * time.Second
 	// The other producers offer few bytes, but so many requests that each node is nearly always flushing.
 	otherProducers, otherPartitions, otherRate = 16, 30, 0.3
 )
