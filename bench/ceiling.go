@@ -63,7 +63,7 @@ func runCeiling(ctx context.Context, o *options) error {
 			s.Logf("%.0f MB/s with %.2f of %d cores busy", last.mbPerSecond, last.mbPerSecond*last.cost.machine, cores)
 		}
 	}
-	return printCeiling(os.Stdout, mean(runs[1]), mean(runs[2]))
+	return printCeiling(os.Stdout, mean(runs[2]), predictionErrors(runs[1], runs[2]))
 }
 
 // saturate runs three nodes, producers and consumers on so many cores.
@@ -148,7 +148,17 @@ func mean(runs []saturated) (m saturated) {
 	return m
 }
 
-func printCeiling(out io.Writer, one, two saturated) error {
+// predictionErrors returns by how many percent each run on one core misjudges the run on two that follows it.
+// Only neighbours are compared, because the speed of a shared machine drifts.
+func predictionErrors(one, two []saturated) (percent []float64) {
+	for i := range one {
+		predicted := 2 / one[i].cost.machine // no stage takes half of the time, so none is full before two cores are
+		percent = append(percent, 100*(predicted/two[i].mbPerSecond-1))
+	}
+	return percent
+}
+
+func printCeiling(out io.Writer, two saturated, off []float64) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "stage\tone for each\tinstances\tCPU s/GB\tfull at MB/s")
 	for i, s := range stages {
@@ -161,8 +171,7 @@ func printCeiling(out io.Writer, one, two saturated) error {
 		rate, name = byCores, "all work of a node"
 	}
 	fmt.Fprintf(w, "A node with %d cores stores at most %.0f MB/s. The lowest stage is: %s.\n", largeCores, rate, name)
-	predicted := 2 / one.cost.machine // no stage takes half of the time, so none is full before two cores are
-	fmt.Fprintf(w, "Check: one core did %.0f MB/s, which predicts %.0f MB/s for two. Two did %.0f MB/s, so the prediction is off by %+.0f %%.\n",
-		one.mbPerSecond, predicted, two.mbPerSecond, 100*(predicted/two.mbPerSecond-1))
+	fmt.Fprintf(w, "Check: two cores did %.0f MB/s. The prediction from one core is off by %+.0f %% (rounds: %+.0f to %+.0f).\n",
+		two.mbPerSecond, median(off), slices.Min(off), slices.Max(off))
 	return w.Flush()
 }

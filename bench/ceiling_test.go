@@ -66,3 +66,11 @@ func TestLowestStage(t *testing.T) {
 		}
 	}
 }
+
+func TestPredictionFollowsTheDriftOfTheMachine(t *testing.T) {
+	one := []saturated{{cost: cost{machine: 1.0 / 128}}, {cost: cost{machine: 1.0 / 64}}}
+	two := []saturated{{mbPerSecond: 256}, {mbPerSecond: 256}}
+	if off := predictionErrors(one, two); !slices.Equal(off, []float64{0, -50}) {
+		t.Errorf("the predictions are off by %v percent", off)
+	}
+}

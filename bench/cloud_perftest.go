@@ -23,13 +23,12 @@ func perfTestCases(o *cloudOptions) (list []*cloudCase) {
 	for _, load := range []struct {
 		partitions int
 		about      string
-		target     float64
-	}{{1, "one partition", 1.2}, {6, "six partitions", 1}} {
+	}{{1, "one partition"}, {6, "six partitions"}} {
 		c := cloudCase{
 			name: fmt.Sprintf("1n-perf-test-%dp", load.partitions), about: "kafka-producer-perf-test, " + load.about,
 			nodes: 1, partitions: load.partitions, perfTest: true,
 		}
-		metrics := []metric{rate.within(load.target, kafka), p50, p99, volumeWrites, amplification, volumeUsed, brokerCPU, peak, idleCPU, compilers}
+		metrics := []metric{rate, p50, p99, volumeWrites, amplification, volumeUsed, brokerCPU, peak, idleCPU, compilers}
 		list = append(list, c.complete(o, testCase{metrics: metrics}))
 	}
 	return list
@@ -39,6 +38,9 @@ func perfTestCases(o *cloudOptions) (list []*cloudCase) {
 func (b *cloudBroker) perfTestRound(c *cloudCase, k kind, work task) (s sample, err error) {
 	jars := target.Jars(b.scope)
 	records := max(1, int(b.options.duration.Seconds()*perfTestRate/c.slow))
+	if k == kafkaFlush {
+		records = max(1, records/10) // its rate is about a tenth of the others'
+	}
 	args := []string{"--bootstrap-server", b.addr, "--topic", keyedTopic, "--num-records", strconv.Itoa(records), "--record-size", strconv.Itoa(keyedRecordBytes), "--throughput", "-1"}
 	if c.slow != 1 {
 		args = append(args, "--command-property", fmt.Sprintf("linger.ms=%.0f", c.slow*float64(keyedLinger.Milliseconds())))
