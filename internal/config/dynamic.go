@@ -164,10 +164,11 @@ func (b *Broker) checkTogether(changes map[string]string, perBroker bool) *Error
 		return fail
 	}
 	for _, name := range threadPools {
-		if b.values.followsMachine(name) || next.values.followsMachine(name) {
+		current, wanted := b.values.int64(name), next.values.int64(name)
+		if next.values.followsMachine(name) || b.values.followsMachine(name) && wanted < current {
 			continue // a change that Kafka's default allows must work on any machine
 		}
-		if fail := checkThreads(name, b.values.int64(name), next.values.int64(name)); fail != nil {
+		if fail := checkThreads(name, current, wanted); fail != nil {
 			return fail
 		}
 	}

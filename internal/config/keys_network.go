@@ -90,7 +90,7 @@ var networkKeys = []Key{
 		atLeast(1024), used),
 	key("max.incremental.fetch.session.cache.slots", Int, "1000",
 		"Number of incremental fetch sessions (KIP-227) that the node keeps. Beyond it, consumers send all "+
-			"their partitions in each request. Above 32 GiB of memory, the default is one for each 32 MiB.",
+			"their partitions in each request. If the machine or container has more than 32 GiB of memory, the default is one for each 32 MiB.",
 		atLeast(0), used),
 	key("max.request.partition.size.limit", Int, "2000",
 		"Maximum number of partitions in one DescribeTopicPartitions response. A cursor leads to the rest.",

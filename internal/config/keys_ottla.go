@@ -45,11 +45,11 @@ var ottlaKeys = []Key{
 	key("ottla.disk.operations.per.second", Long, "0",
 		"The IOPS that the provider guarantees for each disk of the log dirs. The node spends spare operations on sooner "+
 			"acknowledgements. This is no throttle: necessary work may use more. 0: the node learns it.",
-		atLeast(0), used),
+		valid(rate{intRange{10, 10_000_000, true}, "operations a second, such as 3000"}), used),
 	key("ottla.disk.bytes.per.second", Long, "0",
 		"The bandwidth that the provider guarantees for each disk of the log dirs, for example 131072000 for 125 MiB/s. The node spends "+
 			"spare bandwidth on sooner acknowledgements. This is no throttle: necessary work may use more. 0: the node learns it.",
-		atLeast(0), used),
+		valid(rate{intRange{low: 1 << 20}, "bytes a second, so 125 MiB/s is 131072000"}), used),
 	key("ottla.scrub.interval.ms", Long, "604800000",
 		"Milliseconds in which a broker reads and verifies all its records once, at an even pace. Damage is logged, and "+
 			"repaired from another replica. 0 turns this off.",

@@ -1,6 +1,9 @@
 package config
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestDefaultsFollowTheMachine(t *testing.T) {
 	for _, c := range []struct {
@@ -37,8 +40,25 @@ func TestFetchersMayBeAlteredAsOnASmallMachine(t *testing.T) {
 	if fail := large.checkTogether(two, false); fail != nil {
 		t.Errorf("setting the key: %v", fail)
 	}
+	for value, allowed := range map[string]bool{"1": true, "16": true, "17": false} {
+		if fail := large.checkTogether(map[string]string{"num.replica.fetchers": value}, false); (fail == nil) != allowed {
+			t.Errorf("from 8 fetchers to %s: %v", value, fail)
+		}
+	}
 	altered, _ := large.With(nil, two)
 	if fail := altered.checkTogether(nil, false); fail != nil {
 		t.Errorf("deleting the key: %v", fail)
+	}
+}
+
+func TestDiskLimitInAnotherUnitIsRefused(t *testing.T) {
+	for setting, want := range map[string]string{
+		"bytes.per.second=0": "", "bytes.per.second=131072000": "", "operations.per.second=0": "", "operations.per.second=3000": "",
+		"bytes.per.second=125": "125 MiB/s is 131072000", "bytes.per.second=-1": "bytes a second", "operations.per.second=131072000": "such as 3000",
+	} {
+		_, err := Load(Sources{Set: []string{"ottla.disk." + setting}})
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: the error is %v, want %q", setting, err, want)
+		}
 	}
 }

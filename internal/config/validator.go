@@ -55,6 +55,22 @@ func (r intRange) String() string {
 	return s + "]"
 }
 
+// rate is 0, or a value that a real device may have. A value outside was most likely given in another unit.
+type rate struct {
+	intRange
+	// unit names the right unit, with an example.
+	unit string
+}
+
+func (r rate) Check(name string, value any) string {
+	if value.(int64) == 0 || r.intRange.Check(name, value) == "" {
+		return ""
+	}
+	return invalid(name, value, "Value must be "+r.String()+". The unit is "+r.unit)
+}
+
+func (r rate) String() string { return "0 or " + r.intRange.String() }
+
 // doubleRange is a range of DOUBLE values. NaN is accepted, as in Kafka.
 type doubleRange struct{ low, high float64 }
 
