@@ -18,8 +18,8 @@ func (s *scrape) diskIO(d storage.Disk) {
 	}
 	s.gauge("ottla_disk_flush_latency_seconds", "Mean time of the latest flushes of a disk; 0 without any.", d.FlushLatency.Seconds(), "dir", dir)
 	s.gauge("ottla_disk_flush_base_latency_seconds", "The estimated time of a flush without background work.", d.BaseLatency.Seconds(), "dir", dir)
-	s.gauge("ottla_disk_budget_operations_per_second", "Operations that the node takes a disk to allow, as learned or stated.", d.Budget.Operations, "dir", dir)
-	s.gauge("ottla_disk_budget_bytes_per_second", "Bandwidth that the node takes a disk to have, as learned or stated.", d.Budget.Bytes, "dir", dir)
+	s.gauge("ottla_disk_budget_operations_per_second", "Operations that the node takes a disk to allow: as learned, or 85 % of the stated limit.", d.Budget.Operations, "dir", dir)
+	s.gauge("ottla_disk_budget_bytes_per_second", "Bandwidth that the node takes a disk to have: as learned, or 85 % of the stated limit.", d.Budget.Bytes, "dir", dir)
 	s.gauge("ottla_disk_window_bytes", "Bytes of background work that may be in flight.", float64(d.Window), "dir", dir)
 	s.gauge("ottla_disk_waiting_operations", "Steps of background work that wait for their turn.", float64(d.Waiting), "dir", dir)
 	s.gauge("ottla_journal_bytes", "Size of the journals on a disk.", float64(d.JournalBytes), "dir", dir)
