@@ -353,7 +353,7 @@ func (c *fetchCall) read(f *fetched, evictedBytes int) {
 	if f.err == nil && (c.req.MaxBytes < 0 || f.want.maxBytes < 0) && f.want.offset < f.read.Limit(c.isolation) {
 		f.err = errNegativeSize // as in Kafka, only when there is data to read
 	}
-	if f.err != nil || f.read.Diverging != nil || f.elsewhere || (f.read.Behind || f.read.Evicted) && f.read.Records.Len() > 0 {
+	if f.err != nil || f.read.Diverging != nil || f.elsewhere || f.read.Final() {
 		c.urgent = true
 	}
 }

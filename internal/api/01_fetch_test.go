@@ -408,6 +408,27 @@ func TestFetchWaitsForTheHighWatermark(t *testing.T) {
 	})
 }
 
+// A read returns a part of one segment, so the end of a finished segment never grows to MinBytes.
+func TestFetchDoesNotWaitAtTheEndOfASegment(t *testing.T) {
+	withNode(t, nil, func(t *testing.T, x *fixture) {
+		x.topic("a", 1, "segment.bytes", "1048576")
+		for range 2 {
+			x.produce("a", 0, batch(strings.Repeat("x", 600_000)))
+		}
+		for _, isolation := range []int8{0, 1} {
+			for offset, want := range []time.Duration{0, 500 * time.Millisecond} {
+				req := fetchOf(12, fetchPart{topic: "a", offset: int64(offset)})
+				req.MinBytes, req.MaxWaitMillis, req.IsolationLevel = 700_000, 500, isolation
+				began := time.Now()
+				got := values(x, onlyFetched(x, ask[*kmsg.FetchResponse](x, 12, req)).RecordBatches)
+				if took := time.Since(began); took != want || len(got) != 1 {
+					t.Errorf("isolation %d, offset %d: %d records after %v, want one after %v", isolation, offset, len(got), took, want)
+				}
+			}
+		}
+	})
+}
+
 // A fetch does not wait when it must not, or when its connection is gone.
 func TestFetchDoesNotWait(t *testing.T) {
 	withNode(t, nil, func(t *testing.T, x *fixture) {

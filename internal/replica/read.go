@@ -69,14 +69,19 @@ type Read struct {
 	// Diverging is set, and Records empty, if the reader's log diverges from
 	// this one below Offset. The reader must truncate to Diverging.
 	Diverging *EpochEnd
-	// Behind is true if SkipEmpty has ended Records early. More batches follow, so the caller should
-	// not wait.
-	Behind bool
+	// skipped is true if SkipEmpty has ended Records early.
+	skipped bool
 	// Evicted is true if the offset is only in the bucket. The caller must not wait while it holds such
 	// Records.
 	Evicted bool
 	// Downloading is true if those records have not arrived yet. A Waiter learns when they have.
 	Downloading bool
+}
+
+// Final tells whether waiting would add nothing to Records, although more batches may follow them. A fetch
+// is then answered below its MinBytes, as in Kafka.
+func (r *Read) Final() bool {
+	return r.Records.Len() > 0 && (r.skipped || r.Evicted || r.Records.Older())
 }
 
 // Read returns a region of the log from o.Offset, without copying.
@@ -140,7 +145,7 @@ func (p *Partition) readLocal(r *Read, o ReadOptions) (err error) {
 		return nil
 	}
 	if o.SkipEmpty {
-		o.Offset, limit, r.Behind = p.Log().SkipEmpty(o.Offset, limit)
+		o.Offset, limit, r.skipped = p.Log().SkipEmpty(o.Offset, limit)
 	}
 	if o.Isolation == ReadCommitted {
 		r.Records, r.Aborted, err = p.Log().ReadCommitted(o.Offset, limit, o.MaxBytes, o.MinOne)

@@ -116,7 +116,7 @@ func (s *FollowerSession) read(f *Followed) {
 		}
 	}
 	f.counted = false
-	s.urgent = s.urgent || f.ends() || f.Read.LogStart != f.toldLogStart ||
+	s.urgent = s.urgent || f.ends() || f.Read.Final() || f.Read.LogStart != f.toldLogStart ||
 		!s.waiter.Lazy.Load() && f.Read.HighWatermark != f.toldHighWatermark
 }
 

@@ -178,7 +178,10 @@ func (l *Log) read(p *readPlan, maxBytes int, minOne bool) (Slice, error) {
 	}
 	n, err := l.region(p, h, maxBytes, minOne)
 	if err == nil && n > 0 {
-		return Slice{segment: s, handle: h, from: p.from.offset, pos: p.from.pos, length: n, loaded: p.loaded, log: l, generation: p.generation}, nil
+		return Slice{
+			segment: s, handle: h, from: p.from.offset, pos: p.from.pos, length: n, loaded: p.loaded, older: p.next < p.upTo,
+			log: l, generation: p.generation,
+		}, nil
 	}
 	s.file.Release()
 	return Slice{}, l.noteCorrupt(s, err, p.generation)

@@ -31,6 +31,7 @@ type Slice struct {
 	pos     int64
 	length  int
 	loaded  int64
+	older   bool
 
 	log        *Log
 	generation uint64 // of the log when it was read
@@ -53,6 +54,9 @@ func (s *Slice) Len() int { return s.length }
 
 // Loaded returns the bytes that its read did not find in the page cache.
 func (s *Slice) Loaded() int64 { return s.loaded }
+
+// Older tells whether the read could also have had records of a later segment. Waiting does not make such a Slice longer.
+func (s *Slice) Older() bool { return s.older }
 
 func (s *Slice) end() int64 { return s.pos + int64(s.length) }
 
