@@ -66,7 +66,7 @@ func (j *journal) grow() {
 	to, atOnce := next, j.commitBytes() > iosched.MaxStep // each sync would write more than a step adds
 	if j.growsSlowly() {
 		if !atOnce {
-			to, atOnce = min(to, from+iosched.MaxStep), true // a frame waits for the commit of each step, so they should be few
+			to = min(to, from+d.disk.Step()) // frames queue behind a step, so fewer and larger steps would raise the p99
 		}
 		j.growAt = max(j.growAt, j.end-iosched.MaxStep/ringParts) + (to-from)/ringParts
 	}

@@ -111,8 +111,11 @@ func TestJournalGrowsAtThePaceOfTheRounds(t *testing.T) {
 		t.Errorf("the file has grown by %d bytes while the rounds wrote %d", grown, j.end-from)
 	}
 	for range 20 {
-		if grown := grownAfter(1); grown%iosched.MaxStep != 0 {
-			t.Fatalf("a step of %d bytes; frames wait for each step, so they should be large", grown)
+		before := j.zeroed
+		r.round(strings.Repeat("x", maxEntryBytes/2))
+		j.maintain()
+		if j.zeroed-before > iosched.MinStep {
+			t.Fatalf("a step of %d bytes; frames queue behind a step, so it should be as small as other background work", j.zeroed-before)
 		}
 	}
 }
