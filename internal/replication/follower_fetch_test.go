@@ -123,3 +123,26 @@ func TestSlowFollowerGetsAPartOfEachPartition(t *testing.T) {
 		}
 	})
 }
+
+// A read returns a part of one segment, so the end of a finished segment never grows to MinBytes.
+func TestFollowerDoesNotWaitAtTheEndOfASegment(t *testing.T) {
+	inBubble(t, func(x *fixture) {
+		s := newBacklogSession(x)
+		defer s.Close()
+		for epoch, offset := range []int64{99, 100, 299} {
+			req := protocol.FetchRequest{ReplicaID: 2, ReplicaEpoch: 9, SessionID: 1, SessionEpoch: int32(epoch), MinBytes: 1 << 20, MaxBytes: 10 << 20, MaxWaitMillis: 500}
+			req.Add(topicID, protocol.FetchPartition{FetchOffset: offset, LastFetchedEpoch: -1, MaxBytes: 2 << 20})
+			began := time.Now()
+			s.must(s.Fetch(s.Context(), &req))
+			s.Wait(s.Context())
+			for _, f := range s.Visited() {
+				f.TakeNews()
+			}
+			s.Release()
+			// The first response has news for the follower, so only the later ones could wait.
+			if waited := time.Since(began) > 0; waited != (offset == 299) {
+				x.Errorf("offset %d: an answer after %v", offset, time.Since(began))
+			}
+		}
+	}, "log.segment.bytes=1048576")
+}
