@@ -61,7 +61,8 @@ var replicationKeys = []Key{
 		used),
 	key("num.replica.fetchers", Int, "1",
 		"Connections that a follower uses per leader and log dir. A change applies to a partition "+
-			"from its next leader epoch, and may at most halve or double the value of each node. From 16 cores, the default is one for each 8 cores, up to 8.",
+			"from its next leader epoch, and may at most halve or double the value of each node. From 16 cores, the default is one for each 8 cores, up to 8. "+
+			"A change may lower that default by more than half, and may always return to it.",
 		atLeast(1), clusterWide, used),
 	key("num.replica.alter.log.dirs.threads", Int, null,
 		"How many replicas move between log dirs in parallel. Not set: one per log dir."),

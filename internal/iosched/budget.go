@@ -11,7 +11,7 @@ import (
 //
 //  1. The budget assumes a little less than the smallest common cloud volume offers: assumedBytes a
 //     second, and five operations in the time of two writes. It learns if the disk can do more (limits.go).
-//     Under steady load two flushes are in flight on any disk, because more of them would mostly cost CPU.
+//     Under steady load at most two flushes are in flight, because more of them would mostly cost CPU.
 //  2. All I/O is charged to it, and may leave it in debt. So nothing is spare on a busy disk.
 //  3. A disk may be slower than that. If several writes in a row take much longer than usual, nothing is
 //     spare for a while. The same happens when the processors are busy.
