@@ -142,6 +142,9 @@ func (c *metadataChecker) checkStep(was *metadata.Partition, is described) {
 		c.newest.Broker(was.ELR[0]).Epoch == c.newest.Offset {
 		c.lastResort(is, is.Leader)
 	}
+	if is.Leader != was.Leader && is.Leader != metadata.NoLeader {
+		c.machines[is.Leader-1].becameLeader()
+	}
 	for _, id := range is.ISR {
 		if p := c.machines[id-1].process; p != nil && !slices.Contains(was.ISR, id) && len(p.joinedISR) == 0 {
 			p.joinedISR <- struct{}{}

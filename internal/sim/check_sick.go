@@ -29,8 +29,16 @@ func (m *machine) checkSickness(was, is metadata.Sickness) {
 		m.reach("demotion-ended")
 		// A shorter one excuses no stall. The hold begins a little before its record is applied.
 		if time.Since(m.demotedAt) > firstHold-5*time.Second {
-			m.progress.holdEnded = time.Now()
+			m.progress.holdEnded, m.awaitsElection = time.Now(), true
 		}
+	}
+}
+
+// becameLeader begins the bound of N1 again at the first election after a hold. A fault that only harms
+// a leader cannot show before then.
+func (m *machine) becameLeader() {
+	if m.awaitsElection {
+		m.progress.holdEnded, m.awaitsElection = time.Now(), false
 	}
 }
 

@@ -40,6 +40,7 @@ type machine struct {
 	formerEpoch       int64         // the broker epoch before the present one
 	demotions         int           // in the whole run
 	demotedAt         time.Time
+	awaitsElection    bool     // its hold has ended, and it has not led since
 	process           *process // nil while the node is down
 	keptDown          int      // by so many faults
 }
