@@ -44,8 +44,8 @@ var knobs = [][]string{
 	{"metadata.log.segment.ms", "1000", "3000"},
 	{"metadata.max.retention.ms", "1", "2000"},
 	{"replica.lag.time.max.ms", "1000", "4000"},
-	{"replica.fetch.max.bytes", "500", "4000"},
-	{"replica.fetch.response.max.bytes", "1000", "8000"},
+	{"replica.fetch.max.bytes", smallestFetch, "4000"},
+	{"replica.fetch.response.max.bytes", smallestResponse, "8000"},
 	{"replica.high.watermark.checkpoint.interval.ms", "500", "60000"},
 	{"replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector"},
 	{"leader.imbalance.check.interval.seconds", "2", "10"},
@@ -62,7 +62,7 @@ func Draw(seed uint64) Plan {
 		Pace:        between(r, 50*time.Millisecond, 400*time.Millisecond),
 		NetLatency:  between(r, 100*time.Microsecond, 5*time.Millisecond),
 		SyncLatency: between(r, 200*time.Microsecond, 10*time.Millisecond),
-		NapOdds:     pick[uint64](r, 0, 30, 300),
+		NapOdds:     pick[uint64](r, 0, frequentNaps, 300),
 		Early:       r.IntN(8) == 0,
 		Duration:    40 * time.Second,
 	}
@@ -71,6 +71,7 @@ func Draw(seed uint64) Plan {
 		p.Settings[knob[0]] = pick(r, knob[1:]...)
 	}
 	p.Settings[WriteBuffer] = []string{"0", "8192", "65536", "262144"}[seed%4] // no draw, so each seed keeps its faults
+	p.leaveRoomToCatchUp()
 	p.Clients = append(p.Clients, slices.Concat(subset(r, [][]string{
 		{"plain-producer"}, {"churner"}, {"committer"}, {"watcher"}, {"admin"}, {"recreator"}, {"mover"}, {"sharer"}, {"compactor"},
 		{"member", "member"}, {"transactor", "transactor"}, {"copier", "copier"},
@@ -93,6 +94,22 @@ func Draw(seed uint64) Plan {
 		p.Clients, p.Settings["ottla.durability"] = append(p.Clients, durabilityChanger), pick(r, "fsync", "page-cache")
 	}
 	return p
+}
+
+// The values that slow a follower most.
+const (
+	smallestFetch    = "500"
+	smallestResponse = "1000"
+	frequentNaps     = 30
+)
+
+// leaveRoomToCatchUp slows the clients of a plan with the slowest followers. Such a follower copies about 35
+// records of a partition in a second. The fastest clients write as many, so it would never join the ISR again.
+func (p *Plan) leaveRoomToCatchUp() {
+	small := p.Settings["replica.fetch.max.bytes"] == smallestFetch || p.Settings["replica.fetch.response.max.bytes"] == smallestResponse
+	if small && p.NapOdds == frequentNaps {
+		p.Pace = max(p.Pace, 100*time.Millisecond)
+	}
 }
 
 // durabilityChanger is the client that gives a topic a durability of its own, and changes it.
