@@ -69,3 +69,10 @@ func TestShrink(t *testing.T) {
 		t.Errorf("a budget of 3 gave %d runs and %q", runs, got.Violated)
 	}
 }
+
+func TestShrinkKeepsAClient(t *testing.T) {
+	run := func(p plan.Plan) outcome { return outcome{plan: p, Result: plan.Result{Violated: "liveness"}} }
+	if got := shrinkPlan(run(plan.Draw(1)), 100, run).plan; len(got.Clients) != 1 {
+		t.Errorf("shrunk to the clients %v", got.Clients)
+	}
+}

@@ -48,7 +48,7 @@ func shrinkPlan(o outcome, budget int, run func(plan.Plan) outcome) outcome {
 	shrink.List(o.plan.Clients, func(clients []string) bool {
 		p := o.plan
 		p.Clients = clients
-		return fails(p)
+		return len(clients) > 0 && fails(p) // without a client there are no topics, so the final read always fails
 	})
 	return o
 }
