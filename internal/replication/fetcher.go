@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/interbroker"
@@ -64,7 +65,9 @@ type fetcher struct {
 	paused []*cursor
 	// unsaved lists the partitions whose log start must be saved; see saveStarts.
 	unsaved []*cursor
-	// nextSave is the earliest time for the next save.
+	// saved tells whether the running save has ended. It is nil between two saves.
+	saved *atomic.Bool
+	// nextSave is the earliest time for the next save, or for the next look at the running one.
 	nextSave time.Duration
 	// forgotten has the partitions that the next request removes from the session.
 	forgotten map[key]bool

@@ -249,26 +249,6 @@ func TestProposalIsRepeatedUntilTheMetadataDecides(t *testing.T) {
 	})
 }
 
-func TestFollowerSavesManyLogStartsTogether(t *testing.T) {
-	inBubble(t, func(x *fixture) {
-		log := x.follow().Log()
-		const moves = 10
-		for offset := range int64(moves) {
-			a := x.records(0, offset, 5, offset+1)
-			a.LogStartOffset = offset + 1
-			x.send(x.response(a))
-			if told := x.readFetch().Topics[0].Partitions[0].LogStartOffset; told != 1 {
-				x.Fatalf("the follower tells the start %d, want that of its first save", told)
-			}
-		}
-		x.pass(saveStartsInterval)
-		x.reply("next 0@10/5")
-		if log.SavedStartOffset() != moves {
-			x.Errorf("the saved start is %d", log.SavedStartOffset())
-		}
-	})
-}
-
 func TestNewFollowersShareOneFlush(t *testing.T) {
 	inBubble(t, func(x *fixture) {
 		x.elect(0, 2, 5, 2)

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -17,25 +18,46 @@ func (f *fetcher) saveStartSoon(c *cursor) {
 	}
 }
 
-// saveStarts makes the noted log starts durable with one write, so that the next request can report
-// them.
+// saveStarts begins a save of the noted log starts, or lets the next request report those of a save that has ended.
 func (f *fetcher) saveStarts(now time.Duration) {
-	if now < f.nextSave {
-		return
+	switch {
+	case now < f.nextSave:
+	case f.saved == nil:
+		f.saved, f.nextSave = f.beginSave(), now+heldWait
+	case !f.saved.Load():
+		f.nextSave = now + heldWait
+	default:
+		f.saved, f.nextSave = nil, now+saveStartsInterval
+		f.unsaved = slices.DeleteFunc(f.unsaved, f.reportStart)
 	}
-	var err error
-	f.unsaved = slices.DeleteFunc(f.unsaved, func(c *cursor) bool {
-		if f.ended(c) {
-			return true
+}
+
+// beginSave makes the noted log starts durable with one file. That takes several writes in a row, so it has its
+// own goroutine: producers wait for the fetcher's next request.
+func (f *fetcher) beginSave() (ended *atomic.Bool) {
+	ended = new(atomic.Bool)
+	logs := logsOf(f.unsaved)
+	f.service.running.Go(func() {
+		defer ended.Store(true)
+		for _, l := range logs {
+			if l.SaveStartOffset() != nil {
+				return // the disk is full or the dir is offline; reportStart keeps these logs for the next save
+			}
 		}
-		if err == nil {
-			err = c.Log.SaveStartOffset() // after an error, the disk is full or the dir is offline
-		}
-		c.unsaved = err != nil
-		if !c.unsaved {
-			f.move(c)
-		}
-		return !c.unsaved
 	})
-	f.nextSave = f.service.o.Elapsed() + saveStartsInterval
+	return ended
+}
+
+// reportStart makes the next request name a partition whose saved start is new. done is false if the start needs
+// another save, because the last one has failed, or the start has moved meanwhile.
+func (f *fetcher) reportStart(c *cursor) (done bool) {
+	if f.ended(c) {
+		return true
+	}
+	saved := c.Log.SavedStartOffset()
+	if saved != c.told.LogStart {
+		f.move(c)
+	}
+	c.unsaved = saved < c.Log.StartOffset()
+	return !c.unsaved
 }

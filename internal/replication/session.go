@@ -180,7 +180,8 @@ func (f *fetcher) resumeDue(now time.Duration) {
 // the size of a request, and both sides keep buffers as large as the largest one.
 const maxAdded = 2000
 
-// heldWait is how often a fetcher looks at held partitions while others get records.
+// heldWait is how often a fetcher looks at held partitions while others get records, and at a running
+// save of log starts.
 const heldWait = 10 * time.Millisecond
 
 // prepare completes the next request.
