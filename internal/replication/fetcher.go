@@ -65,8 +65,8 @@ type fetcher struct {
 	paused []*cursor
 	// unsaved lists the partitions whose log start must be saved; see saveStarts.
 	unsaved []*cursor
-	// saved tells whether the running save has ended. It is nil between two saves.
-	saved *atomic.Bool
+	// saveEnded tells whether the running save has ended. It is nil between two saves.
+	saveEnded *atomic.Bool
 	// nextSave is the earliest time for the next save, or for the next look at the running one.
 	nextSave time.Duration
 	// forgotten has the partitions that the next request removes from the session.

@@ -22,12 +22,12 @@ func (f *fetcher) saveStartSoon(c *cursor) {
 func (f *fetcher) saveStarts(now time.Duration) {
 	switch {
 	case now < f.nextSave:
-	case f.saved == nil:
-		f.saved, f.nextSave = f.beginSave(), now+heldWait
-	case !f.saved.Load():
+	case f.saveEnded == nil:
+		f.saveEnded, f.nextSave = f.beginSave(), now+heldWait
+	case !f.saveEnded.Load():
 		f.nextSave = now + heldWait
 	default:
-		f.saved, f.nextSave = nil, now+saveStartsInterval
+		f.saveEnded, f.nextSave = nil, now+saveStartsInterval
 		f.unsaved = slices.DeleteFunc(f.unsaved, f.reportStart)
 	}
 }

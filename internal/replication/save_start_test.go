@@ -47,9 +47,8 @@ func TestFollowerSavesManyLogStartsTogether(t *testing.T) {
 		const moves = 10
 		for offset := range int64(moves) {
 			x.trim(offset)
+			x.pass(2 * heldWait) // the fetcher sees that the first save has ended, so only the pause holds back the next
 		}
-		x.pass(heldWait)
-		x.reply("next")
 		x.wantStart(moves)
 		synctest.Wait()
 		if log.SavedStartOffset() != moves || saves != 2 {
