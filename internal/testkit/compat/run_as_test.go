@@ -28,7 +28,7 @@ func TestGoldenRunAs(t *testing.T) {
 		s.await(readReminders, "allowed due")
 		s.await("consume dlq.jobs -e", "old new")
 		s.must("acl allow worker --operation write --topic jobs")
-		s.must("group redrive workers --execute")
+		s.must("group redrive workers --from beginning --execute") // without --from it refuses a stored letter that is over a week old
 		s.expect("consume jobs -e", "old new old new")
 	})
 }
