@@ -21,7 +21,7 @@ TEST      = $(LESS_GC) $(GO) run ./internal/testkit/progress .times/$@.txt -coun
 RACE      = GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -race -trimpath -gcflags=all=-dwarf=false
 RACE_PACKAGES = $(SLOWEST) $$($(GO) list ./... | grep -vE '/testkit/(tidy|compat)$$')
 # The version of a build or release. CHANGELOG.md lists the changes.
-VERSION  ?= $(shell sed -n 's/^const release = "\(.*\)"/\1/p' internal/cli/version.go)
+VERSION  ?= $(shell sed -n 's/^[[:space:]]*Number = "\(.*\)"/\1/p' internal/release/release.go)
 COMMIT   ?= $(shell git rev-parse HEAD 2>/dev/null)
 # The time of the commit in seconds. All timestamps of a release have this value.
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || echo 0)

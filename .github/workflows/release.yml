@@ -23,7 +23,7 @@ jobs:
         shell: bash
         run: |
           version=${GITHUB_REF_NAME#v}
-          grep -Fx "const release = \"$version\"" internal/cli/version.go
+          grep -F "Number = \"$version\"" internal/release/release.go
           grep -E "^## $version - [0-9-]{10}$" CHANGELOG.md
       - run: make dist-check
       - uses: actions/upload-artifact@v6

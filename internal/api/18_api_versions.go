@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/release"
 )
 
 // apiVersions answers ApiVersions, versions 0–5. It returns the listener's APIs from
@@ -17,7 +18,8 @@ import (
 // This is the first request on a connection, so its version may be unsupported. The
 // response is then version 0, with UNSUPPORTED_VERSION and the version range of
 // ApiVersions (KIP-511). From version 3 the client sends its software name. A name
-// that could corrupt logs gets INVALID_REQUEST. From version 5 it may say which
+// that could corrupt logs gets INVALID_REQUEST, and so does the command of a release that is too
+// old; Kafka's text for that code points to the broker's log. From version 5 it may say which
 // broker of which cluster it means to reach (KIP-1242).
 //
 // No permission is required.
@@ -36,6 +38,11 @@ func (h *Handler) apiVersions(_ context.Context, r *Request) (Reply, error) {
 	req := decoded.(*kmsg.ApiVersionsRequest)
 	if version >= 3 {
 		if !softwareName(req.ClientSoftwareName) || !softwareName(req.ClientSoftwareVersion) {
+			return respond(r, newAPIVersions(protocol.InvalidRequest)), nil
+		}
+		if req.ClientSoftwareName == "ottla" && release.IsTooOld(req.ClientSoftwareVersion) {
+			h.Log.Warn("a command was refused, because it is older than "+release.Previous, "version", req.ClientSoftwareVersion,
+				"address", r.Session.Peer, "remedy", "use the command ottla of "+release.Previous+" or later")
 			return respond(r, newAPIVersions(protocol.InvalidRequest)), nil
 		}
 		r.Session.ClientSoftwareName = keptSoftware(req.ClientSoftwareName)

@@ -155,6 +155,9 @@ func TestApiVersionsChecksSoftware(t *testing.T) {
 	}{
 		{"apache-kafka-java", "4.3.1", true},
 		{"a", "1", true},
+		{"a", "0.7.0", true},
+		{"ottla", "0.7.0", false},
+		{"ottla", "0.8.0", true},
 		{strings.Repeat("a", 30_000), strings.Repeat("1", 30_000), true},
 		{"x.y-z", "v1.0-rc.1", true},
 		{"", "1", false},

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/protocol"
+	"ottla/internal/release"
 )
 
 // The endpoint types of DescribeCluster (KIP-919).
@@ -37,6 +38,9 @@ func (h *Handler) describeCluster(_ context.Context, r *Request, req *kmsg.Descr
 	resp.ControllerID = view.anyBroker(h.Static.NodeID)
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations
+	}
+	if _, asked := r.privateTag(req, protocol.ReleaseTag); asked {
+		resp.UnknownTags.Set(protocol.ReleaseTag, []byte(release.Number))
 	}
 	if r.Session.Controller {
 		h.describeControllers(resp, view)

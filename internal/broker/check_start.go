@@ -38,7 +38,7 @@ func CheckStart(ctx context.Context, cfg *config.Broker, env Env) error {
 		n.warnOfIgnored(img)
 	}
 	if unusable == nil && data != nil {
-		errs = append(errs, n.checkControllers(ctx, data.MetadataDir.Meta), n.checkAltered(img), n.checkBrokers(ctx, img))
+		errs = append(errs, n.checkControllers(ctx, data.MetadataDir.Meta), n.checkAltered(img), n.checkBrokers(ctx, img), n.checkReleases(ctx, img))
 	}
 	return errors.Join(errs...)
 }

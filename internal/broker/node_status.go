@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -18,7 +17,7 @@ import (
 // is not nil. It makes no request.
 func (n *Node) describeHealth(wanted func(topic string, partition int32) bool) *health.NodeStatus {
 	s := &health.NodeStatus{Bucket: *n.describeBucket(wanted), Warnings: n.findings(), Balance: n.balancing.status.Load()}
-	s.DecidesTransactions, s.FencesProducers = true, true
+	s.FencesProducers = true
 	n.describeDelays(s, wanted)
 	return s
 }
@@ -42,7 +41,7 @@ func (n *Node) tellStatus(context.Context, []byte) ([]byte, error) {
 	if n.monitored.Load() == nil {
 		return nil, protocol.Errorf(protocol.BrokerNotAvailable, "it is still starting. Wait until it is ready")
 	}
-	return json.Marshal(health.NodeStatus{Warnings: n.findings(), DecidesTransactions: true, FencesProducers: true})
+	return json.Marshal(health.NodeStatus{Warnings: n.findings(), FencesProducers: true})
 }
 
 // askControllers asks the voters that Metadata does not list, because a client cannot.
@@ -70,9 +69,6 @@ func (n *Node) askControllers(ctx context.Context) health.Answers {
 // askStatus uses the connections for clients' requests, so that it delays none of the node's own.
 func (n *Node) askStatus(ctx context.Context, id int32) health.Answer {
 	text, err := n.link.forwarded.Private(ctx, id, protocol.ServiceRequest, controllerStatus.Prefix())
-	if errors.Is(err, protocol.InvalidRequest) { // an earlier release
-		return health.Answer{}
-	}
 	var status health.NodeStatus
 	if err == nil {
 		err = json.Unmarshal(text, &status)

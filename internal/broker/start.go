@@ -36,7 +36,8 @@ import (
 // skips steps 4 and 5.
 //
 //  1. The listeners are bound, so a port conflict is detected before any write. The
-//     HTTP listener starts serving. The log dirs are checked (package datadir).
+//     HTTP listener starts serving. The log dirs are checked (package datadir), and so are the
+//     releases of the other nodes.
 //  2. A new cluster node contacts the controllers (bootstrap.go), and so does a controller
 //     that replaces one of Kafka, and a node whose metadata is damaged (damaged_metadata.go).
 //     The log dirs are locked, opened and recovered from any crash.
@@ -110,7 +111,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 		return nil
 	}
 	for _, step := range []func(context.Context) error{
-		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, watchFiles, n.checkData,
+		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, watchFiles, n.checkData, n.refuseOldPeers,
 		n.readInventoryMark, n.replaceDamagedMetadata, n.adopt, n.moveBootstrap, n.bootstrap, n.renewMeta,
 		n.openStorage, n.loadExpiry, n.openQuorum, n.markMetadata, n.verifyFirst, n.openServices, n.openBalancer, n.startQuorum,
 		n.register, n.lossReported, n.registerController, n.catchUp, n.planJoin, secure, n.reportLost, n.unfence,

@@ -63,6 +63,7 @@ func (n *Node) findings() []health.Finding {
 		n.security.Findings(),
 		n.budgets.Findings(),
 		controller.MemoryWarnings(id, img.NumPartitions(), img.ReplicasOn(id).All, n.static.Ottla.MemoryMax),
+		controller.ReleaseWarnings(img, id),
 		controller.ShareOrderWarnings(img, id),
 		n.controller.PolicyWarnings(),
 		cfg.Findings(),

@@ -22,6 +22,7 @@ import (
 	"ottla/internal/client"
 	"ottla/internal/config"
 	"ottla/internal/dial"
+	"ottla/internal/release"
 	"ottla/internal/security"
 )
 
@@ -173,7 +174,7 @@ func hasPort(server string) bool {
 	return strings.LastIndexByte(server, ':') > strings.LastIndexByte(server, ']')
 }
 
-// connect makes the client of a command and checks that the cluster answers.
+// connect makes the client of a command and checks that the cluster answers, and is not too old.
 // The caller closes it.
 func (l *link) connect(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error) {
 	cl, servers, err := l.newClient(more...)
@@ -208,7 +209,7 @@ func (l *link) newClient(more ...kgo.Opt) (*kgo.Client, []string, error) {
 	base := []kgo.Opt{
 		kgo.SeedBrokers(servers...),
 		kgo.ClientID("ottla"),
-		kgo.SoftwareNameAndVersion("ottla", Version()),
+		kgo.SoftwareNameAndVersion("ottla", release.Number),
 		kgo.DisableClientMetrics(),
 	}
 	base = append(base, l.app.connectOptions(secure, more)...)
@@ -227,7 +228,7 @@ func (l *link) ping(ctx context.Context, cl *kgo.Client, servers []string) error
 	defer cancel()
 	err := cl.Ping(ctx)
 	if err == nil {
-		return nil
+		return client.CheckRelease(ctx, cl)
 	}
 	reason := client.Explain(err)
 	var op *net.OpError

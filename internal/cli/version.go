@@ -9,11 +9,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-)
 
-// release is the number of this release. The Makefile reads it for packages and image,
-// and a test compares it with the chart and the changelog.
-const release = "0.8.0"
+	"ottla/internal/release"
+)
 
 // The linker sets these in a release: -ldflags "-X ottla/internal/cli.version=…";
 // the Makefile has the values.
@@ -34,12 +32,11 @@ type build struct {
 	Arch    string `json:"arch"`
 }
 
-// newBuild uses the values set by the linker. It fills in the rest from release
+// newBuild uses the values set by the linker. It fills in the rest from release.Number
 // and Go's VCS information. info may be nil.
 func newBuild(info *debug.BuildInfo) build {
-	b := build{Version: cmp.Or(version, release), Commit: commit, Date: date, Kafka: KafkaVersion, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
-	// The version that a client sends to a broker must not contain "+" (KIP-511).
-	b.Version = strings.ReplaceAll(strings.TrimPrefix(b.Version, "v"), "+", "-")
+	b := build{Version: cmp.Or(version, release.Number), Commit: commit, Date: date, Kafka: KafkaVersion, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
+	b.Version = strings.TrimPrefix(b.Version, "v")
 	if info == nil {
 		return b
 	}
@@ -54,7 +51,7 @@ func newBuild(info *debug.BuildInfo) build {
 	return b
 }
 
-// Version is the version of the program. The client commands announce it to brokers.
+// Version is the version of the program. A build may choose any, so the commands announce release.Number to brokers.
 func Version() string { return newBuild(nil).Version }
 
 // KafkaVersion is the release of Apache Kafka whose protocol is served.

@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+
+	"ottla/internal/release"
 )
 
 // TestBuild: what the linker set comes first, then what the Go command knew.
@@ -18,10 +20,10 @@ func TestBuild(t *testing.T) {
 		info                      *debug.BuildInfo
 		wantVersion, wantC, wantD string
 	}{
-		{"nothing known", "", "", "", nil, release, "", ""},
-		{"go build in the repository", "", "", "", &debug.BuildInfo{Main: debug.Module{Version: "v0.0.0-2026-abc+dirty"}, Settings: vcs}, release, "abc", "2026-01-02T03:04:05Z"},
+		{"nothing known", "", "", "", nil, release.Number, "", ""},
+		{"go build in the repository", "", "", "", &debug.BuildInfo{Main: debug.Module{Version: "v0.0.0-2026-abc+dirty"}, Settings: vcs}, release.Number, "abc", "2026-01-02T03:04:05Z"},
 		{"make dist", "1.2.3", "def", "2026-12-01T00:00:00Z", &debug.BuildInfo{Settings: vcs}, "1.2.3", "def", "2026-12-01T00:00:00Z"},
-		{"a version that brokers would refuse", "v1.2.3+mine", "", "", nil, "1.2.3-mine", "", ""},
+		{"the name of a tag", "v1.2.3", "", "", nil, "1.2.3", "", ""},
 	} {
 		version, commit, date = c.version, c.commit, c.date
 		b := newBuild(c.info)
@@ -50,8 +52,8 @@ func TestReleaseHasOneNumber(t *testing.T) {
 			t.Fatal(err)
 		}
 		first := regexp.MustCompile(`(?m)^` + c.before + `\d\S*`).Find(text)
-		if want := c.before + release; string(first) != want {
-			t.Errorf("%s has %q, want %q as in version.go", c.file, first, want)
+		if want := c.before + release.Number; string(first) != want {
+			t.Errorf("%s has %q, want %q as in release.go", c.file, first, want)
 		}
 	}
 }

@@ -18,23 +18,20 @@ func UncleanWarnings(ctx context.Context, cl *kgo.Client, plan []Election) (Warn
 	if err != nil {
 		return nil, err
 	}
-	var older []int32
+	var kafka []int32
 	if len(meta.Topics) != 1 || meta.Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
-		older = decidingNoTransactions(statusRequest{controllers: true}.ask(ctx, cl, BrokerIDs(meta)))
+		kafka = kafkaNodes(statusRequest{controllers: true}.ask(ctx, cl, BrokerIDs(meta)))
 	}
-	return uncleanWarnings(plan, older), nil
+	return uncleanWarnings(plan, kafka), nil
 }
 
-// decidingNoTransactions returns the nodes that run Apache Kafka or a release up to 0.5.0.
-func decidingNoTransactions(answers health.Answers) []int32 {
+// kafkaNodes returns the nodes that answer without a status.
+func kafkaNodes(answers health.Answers) []int32 {
 	answers.AddControllers()
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(answers)), func(id int32) bool {
-		a := answers[id]
-		return a.Failure != "" || a.Status != nil && a.Status.FencesProducers
-	})
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(answers)), func(id int32) bool { return answers[id] != health.Answer{} })
 }
 
-func uncleanWarnings(plan []Election, older []int32) (all Warnings) {
+func uncleanWarnings(plan []Election, kafka []int32) (all Warnings) {
 	elected := TopicCounts{}
 	for _, e := range plan {
 		if e.Candidate >= 0 {
@@ -45,9 +42,9 @@ func uncleanWarnings(plan []Election, older []int32) (all Warnings) {
 		w := Warning{Code: RecordsLost, Topic: topic, Unknown: true}
 		all = append(all, w.Saying("in %s of %s, an unclean election loses the acknowledged records that the new leader lacks, "+
 			"so committed transactions may lose a part and deleted keys may return", CountOf(elected[topic], "partition"), topic))
-		if w.Code = AbortedRecordsExposed; len(older) > 0 {
+		if w.Code = AbortedRecordsExposed; len(kafka) > 0 {
 			all = append(all, w.Saying("aborted records of %s may become committed, and a commit may lose records there, "+
-				"because node %d runs Apache Kafka or a release up to 0.5.0. Upgrade all nodes first, if you can", topic, older[0]))
+				"because node %d runs Apache Kafka. Run Ottla on all nodes first, if you can", topic, kafka[0]))
 		}
 	}
 	return all

@@ -52,14 +52,14 @@ func TestWarningsOfTheLastACL(t *testing.T) {
 
 func TestWarningsOfUncleanElections(t *testing.T) {
 	wantWarnings(t, "one has a candidate", uncleanWarnings([]Election{{Topic: "a", Candidate: -1}, {Topic: "b", Candidate: 1}}, nil), "records_lost b 0")
-	older := decidingNoTransactions(health.Answers{
-		1: {Status: &health.NodeStatus{FencesProducers: true, Controllers: health.Answers{5: {}}}},
-		2: {Status: &health.NodeStatus{DecidesTransactions: true}}, 3: {}, 4: {Failure: "silent"},
+	kafka := kafkaNodes(health.Answers{
+		1: {Status: &health.NodeStatus{Controllers: health.Answers{5: {}}}},
+		2: {Status: &health.NodeStatus{}}, 3: {}, 4: {Failure: "silent"},
 	})
-	if !slices.Equal(older, []int32{2, 3, 5}) {
-		t.Errorf("the older nodes are %v", older)
+	if !slices.Equal(kafka, []int32{3, 5}) {
+		t.Errorf("Kafka runs on %v", kafka)
 	}
-	wantWarnings(t, "older nodes", uncleanWarnings([]Election{{Topic: "b"}}, older), "records_lost b 0; aborted_records_exposed b 0")
+	wantWarnings(t, "beside Kafka", uncleanWarnings([]Election{{Topic: "b"}}, kafka), "records_lost b 0; aborted_records_exposed b 0")
 }
 
 func TestWarningsOfAnUncountedDelayTopic(t *testing.T) {

@@ -11,9 +11,6 @@ var (
 	NodeNotAnswering = Define(OfCluster, "node_not_answering",
 		"A node runs, but did not answer the request for its findings.",
 		"Check the node's log, its connection limits and the network, or restart the node.")
-	Uncoded = Define(OfCluster, "uncoded",
-		"A node of release 0.4.0 or earlier reports a finding. Those releases send no codes.",
-		"Follow the remedy in the message.")
 	FirstStart = Define(OfCluster, "first_start",
 		"The node is empty and has found no cluster yet.",
 		"Start the other controllers.")
@@ -204,12 +201,15 @@ var (
 	DeadLettersFailing = Define(OfNode, "dead_letters_failing",
 		"Dead letters cannot be written, so their share groups will stop.",
 		"Repair the dead-letter topic, or give the group another one.")
+	ReleaseTooOld = Define(OfNode, "release_too_old",
+		"A broker runs a release that is older than the previous one. A controller of Apache Kafka or of the previous release has let it in.",
+		"Stop that broker, and start it with the previous release or with this one.")
 	ShareOrderIgnored = Define(OfNode, "share_order_ignored",
-		"Share groups have `ottla.share.order=key`, but a broker runs Apache Kafka or an older release, which delivers their records in any order.",
-		"Upgrade or unregister that broker, or stop the members of the groups.")
+		"Share groups have `ottla.share.order=key`, but a broker runs Apache Kafka, which delivers their records in any order.",
+		"Run Ottla on that broker or unregister it, or stop the members of the groups.")
 	PoliciesIgnored = Define(OfNode, "policies_ignored",
-		"The cluster has topic policies, protected topics or quotas of partitions or connections, but a node runs Apache Kafka or an older release, which ignores them.",
-		"Upgrade or unregister that node, or [remove those settings](policies.md#older-releases-and-apache-kafka).")
+		"The cluster has topic policies, protected topics or quotas of partitions or connections, but a node runs Apache Kafka, which ignores them.",
+		"Run Ottla on that node or unregister it, or [remove those settings](policies.md#apache-kafka).")
 	UncleanElection = Define(OfNode, "unclean_election",
 		"Within the last hour, the broker began to lead partitions that may have lost records. New records reuse the offsets of the lost records. "+
 			"A committed transaction may have lost a part of its records.",
@@ -242,8 +242,8 @@ var (
 		"Delay topics contain invalid records. The broker keeps these records, but does not deliver them.",
 		"Send the records again with valid headers.")
 	DelayUnsupported = Define(OfNode, "delay_unsupported",
-		"Delay topics are led by Apache Kafka, or by a release without delays.",
-		"Upgrade those brokers. The records wait.")
+		"Delay topics are led by Apache Kafka.",
+		"Run Ottla on those brokers. The records wait.")
 	RunAsUnknown = Define(OfNode, "run_as_unknown",
 		"An earlier release or Apache Kafka set up delay topics or dead letters without a user. So the broker writes to their targets with its own rights.",
 		"Check their targets, and name a user in `ottla.run.as` of each topic and group.")
@@ -254,8 +254,8 @@ var (
 		"Some ACLs name a principal or an address that no login can have, so they allow and deny nothing.",
 		"Correct or delete these ACLs. ACLs for groups need `ottla.oauthbearer.groups.claim.name`.")
 	ACLGroupsDiffer = Define(OfNode, "acl_groups_differ",
-		"There are ACLs for groups of people, but the nodes disagree on those groups. A node runs an older release, or does not read the same claim.",
-		"Give all nodes the same release and `ottla.oauthbearer.groups.claim.name`.")
+		"There are ACLs for groups of people, but the nodes disagree on those groups. A node runs Apache Kafka, or does not read the same claim.",
+		"Run Ottla on all nodes, with the same `ottla.oauthbearer.groups.claim.name`.")
 	ACLMissesPerson = Define(OfNode, "acl_misses_person",
 		"A denial may miss a person. A broker lacks single sign-on or names people in another way, or `ottla.sso.groups.sources` names a token that lacks the groups.",
 		"Give all brokers the same, correct keys `ottla.sso.*`, also on a standby.")
@@ -387,8 +387,8 @@ var (
 		"Balancing moves nothing, because a broker reports no load.",
 		"Check the broker's connection to the active controller, or restart the broker.")
 	BalanceUnsupported = Define(OfController, "balance_unsupported",
-		"Balancing moves nothing, because some brokers run Apache Kafka or a release without balancing.",
-		"Upgrade those brokers, or set `ottla.balance.mode=advise`.")
+		"Balancing moves nothing, because some brokers run Apache Kafka.",
+		"Run Ottla on those brokers, or set `ottla.balance.mode=advise`.")
 )
 
 // The findings of 'ottla migrate check'.

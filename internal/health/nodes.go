@@ -30,7 +30,7 @@ const (
 // Findings returns the codes as text for a table.
 func (n Node) Findings() string {
 	if n.State == StateUnknown && len(n.Codes) == 0 {
-		return "not reported by Apache Kafka or an earlier release"
+		return "not reported by Apache Kafka"
 	}
 	names := make([]string, len(n.Codes))
 	for i, code := range n.Codes {

@@ -7,23 +7,21 @@ import (
 	"slices"
 )
 
-// NodeStatus is what a node reports, or the sum of several such reports. Released clients and
-// nodes exchange its JSON, in which the fields of the bucket are at the top.
+// NodeStatus is what a node reports, or the sum of several such reports. In its JSON
+// the fields of the bucket are at the top.
 type NodeStatus struct {
 	Bucket
 	// Warnings are the node's findings. None forbids the stop of a named node.
 	Warnings []Finding `json:"warnings,omitempty"`
 	// Balance is the last that the broker has heard from the controller, or nil.
 	Balance *Balance `json:"balance,omitempty"`
-	// Hidden is nil from Apache Kafka and earlier releases.
+	// Hidden is nil from a dedicated controller.
 	Hidden *Hidden `json:"hidden,omitempty"`
 	// Cordoned are the brokers whose log dirs are all cordoned. Each names only itself.
 	Cordoned []int32 `json:"cordoned,omitempty"`
 	// Delays has the partitions of delay topics that were asked for, by topic.
 	Delays map[string]map[int32]*DelayPartition `json:"delays,omitempty"`
-	// DecidesTransactions is false from releases up to 0.4.0, whose unclean elections may commit aborted records.
-	DecidesTransactions bool `json:"decides_transactions,omitempty"`
-	// FencesProducers is false from releases up to 0.5.0, whose unclean elections may tear a transaction.
+	// FencesProducers is always true. Without it the command of release 0.8.0 warns of aborted records before an unclean election.
 	FencesProducers bool `json:"fences_producers,omitempty"`
 	// Controllers has the voters that no client can reach, if the request said WithControllers.
 	Controllers Answers `json:"controllers,omitempty"`
@@ -32,8 +30,7 @@ type NodeStatus struct {
 // WithControllers is the value of protocol.BucketTag that asks for NodeStatus.Controllers.
 const WithControllers = "controllers"
 
-// Answer is the outcome of asking a node for its status. It is zero for a node that has none
-// to report: Apache Kafka, or an earlier release.
+// Answer is the outcome of asking a node for its status. It is zero for Apache Kafka.
 type Answer struct {
 	Status *NodeStatus `json:"status,omitempty"`
 	// Failure is why the node did not answer.
@@ -85,7 +82,7 @@ func (a Answers) Sum() *NodeStatus {
 			continue
 		}
 		sum.Bucket.add(&s.Bucket)
-		sum.addWarnings(id, s.Warnings)
+		sum.addWarnings(s.Warnings)
 		sum.Balance = cmp.Or(sum.Balance, s.Balance)
 		sum.Hidden = sum.Hidden.merge(s.Hidden)
 		sum.Cordoned = append(sum.Cordoned, s.Cordoned...)
@@ -99,35 +96,18 @@ func (a Answers) Sum() *NodeStatus {
 }
 
 // addWarnings leaves out what another node has reported already.
-func (s *NodeStatus) addWarnings(sender int32, warnings []Finding) {
+func (s *NodeStatus) addWarnings(warnings []Finding) {
 	ofOthers := len(s.Warnings)
 	for _, w := range warnings {
-		if w.Code == (Code{}) {
-			w.Code, w.Node = Uncoded, cmp.Or(w.Demoted, &sender)
-		}
-		switch i := slices.IndexFunc(s.Warnings[:ofOthers], w.repeats); {
-		case i < 0:
+		if !slices.ContainsFunc(s.Warnings[:ofOthers], w.Same) {
 			s.Warnings = append(s.Warnings, w)
-		case s.Warnings[i].Code != Uncoded:
-		case w.Code == Uncoded: // several nodes say it, so it is not about its sender
-			s.Warnings[i].Node = w.Demoted
-		default:
-			s.Warnings[i] = w
 		}
 	}
-}
-
-// repeats is the only place that compares the texts of findings: releases up to 0.4.0 send no code.
-func (f Finding) repeats(other Finding) bool {
-	if f.Code == Uncoded || other.Code == Uncoded {
-		return f.Message == other.Message
-	}
-	return f.Same(other)
 }
 
 func (r *Report) addStatus(sum *NodeStatus, node int32) {
 	for _, w := range sum.Warnings {
-		unhealthy := w.RefusesWrites || w.Code == MirrorCutOld || w.Code == RecordsDamaged
+		unhealthy := w.RefusesWrites || w.Code == MirrorCutOld || w.Code == RecordsDamaged || w.Code == ReleaseTooOld
 		r.add(w, unhealthy && node == AnyNode || w.Code == CertificatesDiffer && w.node() != node)
 	}
 	if sum.Configured {

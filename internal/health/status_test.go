@@ -51,7 +51,7 @@ func TestEachNodeHasAState(t *testing.T) {
 }
 
 func TestSumShowsAFindingOnce(t *testing.T) {
-	released, coded := Finding{Message: "a"}, Finding{Code: PointsOverdue, Message: "a"}
+	coded := Finding{Code: PointsOverdue, Message: "a"}
 	slow := func(node int32) Finding { return Finding{Code: DiskSlow, Node: &node} }
 	for i, c := range []struct {
 		first, second Answer
@@ -59,9 +59,6 @@ func TestSumShowsAFindingOnce(t *testing.T) {
 	}{
 		{reports(coded), reports(Finding{Code: PointsOverdue, Message: "other words"}), []Finding{coded}},
 		{reports(slow(1), slow(1)), reports(slow(1), slow(2)), []Finding{slow(1), slow(1), slow(2)}},
-		{reports(released), reports(coded), []Finding{coded}},
-		{reports(coded), reports(released), []Finding{coded}},
-		{reports(released), reports(released, Finding{Message: "b"}), []Finding{{Code: Uncoded}, {Code: Uncoded, Node: new(int32(2))}}},
 	} {
 		if got := (Answers{1: c.first, 2: c.second}).Sum().Warnings; !slices.EqualFunc(got, c.want, Finding.Same) {
 			t.Errorf("case %d: %v", i, got)
@@ -69,14 +66,14 @@ func TestSumShowsAFindingOnce(t *testing.T) {
 	}
 }
 
-func TestStatusReadsTheJSONOfOtherReleases(t *testing.T) {
-	const text = `{"configured":true,"remote_bytes":7,"cordoned":[1],"warnings":[{"message":"a"},{"code":"later","message":"b"}]}`
+func TestStatusReadsTheJSONOfALaterRelease(t *testing.T) {
+	const text = `{"configured":true,"remote_bytes":7,"cordoned":[1],"warnings":[{"code":"later","message":"b"}]}`
 	var status NodeStatus
 	if err := json.Unmarshal([]byte(text), &status); err != nil {
 		t.Fatal(err)
 	}
 	s := Answers{1: {Status: &status}}.Sum()
-	if got := fmt.Sprint(s.Configured, s.RemoteBytes, s.Cordoned, s.Warnings); got != "true 7 [1] [a [uncoded] b [later]]" {
+	if got := fmt.Sprint(s.Configured, s.RemoteBytes, s.Cordoned, s.Warnings); got != "true 7 [1] [b [later]]" {
 		t.Error(got)
 	}
 }

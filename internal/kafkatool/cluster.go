@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/cli"
 	"ottla/internal/client"
+	"ottla/internal/release"
 )
 
 func brokerAPIVersions(app *cli.App) *cobra.Command {
@@ -38,7 +39,7 @@ func brokerAPIVersions(app *cli.App) *cobra.Command {
 // container the advertised address often cannot be reached.
 func apiVersions(ctx context.Context, broker *kgo.Broker) string {
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "ottla", cli.Version()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "ottla", release.Number
 	resp, err := req.RequestWith(ctx, broker)
 	if err == nil {
 		err = client.ErrorForCode(resp.ErrorCode, nil)

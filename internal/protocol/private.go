@@ -88,7 +88,7 @@ const DelaysTag = 10_084
 const IdentityTag = 10_085
 
 // ActiveTag is a tagged field of ListGroups. A request has it empty. The response then lacks the groups whose
-// members have sent nothing since their coordinator loaded them. Apache Kafka and releases before 0.7.0 list those too.
+// members have sent nothing since their coordinator loaded them. Apache Kafka lists those too.
 const ActiveTag = 10_086
 
 // CompactedUpTo is a timestamp of ListOffsets. It asks for the offset from which the leader's compaction has replaced no record by
@@ -114,6 +114,9 @@ const ReadAheadTag = 10_091
 // ImageTag is a tagged field of Metadata. A request has it empty. The response then has the offset of the
 // broker's metadata as JSON, unless that metadata may be outdated.
 const ImageTag = 10_093
+
+// ReleaseTag is a tagged field of DescribeCluster. A request has it empty. The response then has the number of the broker's release.
+const ReleaseTag = 10_094
 
 // Tag returns the value of a tagged field that kmsg does not know.
 func Tag(tags *kmsg.Tags, tag uint32) (value []byte, found bool) {

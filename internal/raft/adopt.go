@@ -203,8 +203,6 @@ func (a *adoption) ask(ctx context.Context, addr string) (w handshakeResponse, e
 		return w, errors.New("it closes the connection: it runs Apache Kafka, or this node is not in its super.users")
 	case err != nil:
 		return w, err
-	case w.Log == nil && w.Snapshot != nil:
-		return w, errors.New("it runs an older release of Ottla")
 	case w.Log == nil:
 		return w, errors.New("it is starting, or it has no metadata log and must first get one under Apache Kafka")
 	case w.Generation.supersedes(generationOf(a.self.Log.Snapshot.EndOffset)) && w.Log.Open:

@@ -83,7 +83,10 @@ func (t *Transport) handshake(ctx context.Context, conn *interbroker.Conn, g han
 	if err != nil {
 		return w, err
 	}
-	if err = json.Unmarshal(body, &w); err == nil && w.Refusal != "" {
+	if err = json.Unmarshal(body, &w); err == nil {
+		err = checkRelease(&w, body)
+	}
+	if err == nil && w.Refusal != "" {
 		err = fmt.Errorf("%w: %s", errRefused, w.Refusal)
 	}
 	return w, err
@@ -99,7 +102,7 @@ func (t *Transport) AnswerHandshake(ctx context.Context, body []byte) (answer []
 	w := *t.self.Load()
 	n := t.node.Load()
 	// The check comes before the hold. After it the sender's successor may be connected.
-	if w.Refusal = t.refusal(n, &w.identity, &g); w.Refusal != "" {
+	if w.Refusal = t.refusal(ctx, n, &w.identity, &g); w.Refusal != "" {
 		t.logRefusal(w.Refusal)
 	} else if n != nil {
 		if g.To != nil {
@@ -136,15 +139,15 @@ func (n *Node) checkAnswer(w *handshakeResponse) error {
 }
 
 // refusal returns why a handshake is refused, or "". n is nil until the log is open.
-func (t *Transport) refusal(n *Node, self *identity, g *handshakeRequest) string {
-	switch version, err := negotiate(self, &g.identity); {
+func (t *Transport) refusal(ctx context.Context, n *Node, self *identity, g *handshakeRequest) string {
+	switch err := cmp.Or(checkVersions(self, &g.identity), t.checkCaller(ctx, g)); {
 	case err != nil:
 		return err.Error()
 	case self.ClusterID != g.ClusterID && self.ClusterID != "" && (g.ClusterID != "" || g.To != nil):
 		return foreign(g.Key.NodeID, g.ClusterID, self)
 	case g.To == nil || n == nil:
 		return ""
-	case version >= progressVersion && g.Generation != n.generation():
+	case g.Generation != n.generation():
 		return fmt.Sprintf("nodes %d and %d are of different quorums since 'ottla quorum recover'", g.Key.NodeID, self.Key.NodeID)
 	case *g.To != self.Key:
 		return fmt.Sprintf("the voter %s is expected at this address, but %s is there: it is another node, or it has lost its data", g.To, self.Key)

@@ -21,7 +21,7 @@ func (t *Transport) KafkaLeads() bool { return t.KafkaVersions() != nil }
 // KafkaVersions returns what that leader serves, nil if it runs Ottla.
 func (t *Transport) KafkaVersions() *interbroker.Versions { return t.kafka.Load() }
 
-// probe sends a Fetch without epochs. Every release of Ottla answers with its newest
+// probe sends a Fetch without epochs. Ottla answers with its newest
 // snapshot. Kafka refuses the request, logs nothing, and names its leader; then the
 // connection's versions are negotiated and returned.
 func (t *Transport) probe(ctx context.Context, conn *interbroker.Conn, clusterID string) (p *kmsg.FetchResponseTopicPartition, kafka *interbroker.Versions, err error) {

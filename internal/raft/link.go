@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -95,7 +94,7 @@ func (l *link) run() {
 		case l.incarnation.Swap(nil) != nil:
 			log.Info("the connection to a voter is lost", "voter", l.to.NodeID, "error", err)
 			backoff, reached = l.t.o.RetryBackoff/2, true // the next dial tells whether the process has ended
-		case errors.Is(err, errRefused):
+		case errors.Is(err, errRefused), isTooOld(err):
 			log.Warn("a voter cannot be reached", "voter", l.to.NodeID, "error", err)
 			backoff = refusedBackoff
 			l.ended.Store(false) // the node may run again as a broker, on a new disk
@@ -176,11 +175,7 @@ func (l *link) handshake(ctx context.Context, node *Node, conn *interbroker.Conn
 		return w, errStarting
 	}
 	l.t.seen.note(l.to, w.Progress)
-	snapshot := w.Snapshot.EndOffset
-	if w.Versions.Max < progressVersion {
-		snapshot = math.MaxInt64 // it makes none for a change of the voters
-	}
-	node.post(func(c *core) { c.peerOf(l.to).snapshot = snapshot })
+	node.post(func(c *core) { c.peerOf(l.to).snapshot = w.Snapshot.EndOffset })
 	return w, nil
 }
 

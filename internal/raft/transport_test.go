@@ -28,6 +28,7 @@ func FuzzHandshake(f *testing.F) {
 		{identity: identity{ClusterID: "theirs"}, To: &self},
 		{To: &self},
 	} {
+		g.Versions = supportedVersions
 		body, err := json.Marshal(g)
 		if err != nil {
 			f.Fatal(err)
@@ -43,7 +44,8 @@ func FuzzHandshake(f *testing.F) {
 			defer transport.Close()
 			var g handshakeRequest
 			malformed := json.Unmarshal(body, &g) != nil
-			voter := !malformed && g.ClusterID == "ours" && g.To != nil && *g.To == self && g.Key.NodeID != 1
+			voter := !malformed && g.ClusterID == "ours" && g.To != nil && *g.To == self && g.Key.NodeID != 1 &&
+				g.Versions.Max >= supportedVersions.Min && g.Versions.Min <= supportedVersions.Max
 			if answer, from, err := transport.AnswerHandshake(t.Context(), body); errors.Is(err, protocol.ErrMalformed) != malformed || (from != nil) != voter {
 				t.Errorf("answer %s, voter %v, error %v", answer, from, err)
 			}

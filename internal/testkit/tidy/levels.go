@@ -28,7 +28,7 @@ var forClients = []string{
 	"internal/protocol", "internal/config", "internal/record", "internal/pattern", "internal/acl", "internal/health", "internal/facts", "internal/metadata",
 	"internal/security", "internal/textfile", "internal/metrics", "internal/placement", "internal/xsync", "internal/delay/header", "internal/dial",
 	"internal/mirror/link", "internal/mirror/advice", "internal/topicrule", "internal/budgets", "internal/former", "internal/timetext",
-	"internal/objstore", "internal/vfs", "internal/diagnosis", "internal/words",
+	"internal/objstore", "internal/vfs", "internal/diagnosis", "internal/words", "internal/release",
 }
 
 // row matches a line of the table of packages in packagesPage:

@@ -68,11 +68,11 @@ func (o options) write() (name string, err error) {
 		return "", fmt.Errorf("there is no wheel for %s: use 'go build ./cmd/ottla'", o.platform)
 	}
 	if o.version == "" {
-		source, err := os.ReadFile(filepath.Join(o.root, "internal", "cli", "version.go"))
+		source, err := os.ReadFile(filepath.Join(o.root, "internal", "release", "release.go"))
 		if err != nil {
 			return "", err
 		}
-		_, rest, _ := strings.Cut(string(source), `const release = "`)
+		_, rest, _ := strings.Cut(string(source), `Number = "`)
 		o.version, _, _ = strings.Cut(rest, `"`)
 	}
 	o.version = pythonVersion(o.version)
