@@ -307,7 +307,9 @@ func TestRefusalNamesTheLimitOfConfigs(t *testing.T) {
 }
 
 func TestRefusalQuotesNoRecord(t *testing.T) {
-	err := &record.InvalidError{Kind: record.InvalidRecord, Records: []record.RecordError{{Message: `The value does not fit schema 1: "secret" is no number`}}}
+	err := &record.InvalidError{Kind: record.InvalidRecord, Records: []record.RecordError{{
+		Message: `The value does not fit schema 1: "secret" is no number`, Summary: "The value does not fit schema 1",
+	}}}
 	if got := detailOf(err); got != "The value does not fit schema 1" {
 		t.Error(got)
 	}

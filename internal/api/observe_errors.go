@@ -178,19 +178,11 @@ func detailOf(err error) string {
 	var invalid *record.InvalidError
 	switch {
 	case errors.As(err, &invalid) && len(invalid.Records) > 0:
-		return withoutContent(invalid.Records[0].Message)
+		return cmp.Or(invalid.Records[0].Summary, invalid.Records[0].Message)
 	case invalid != nil, errors.As(err, new(*protocol.Error)), code(err) == protocol.KafkaStorageError: // the last names the node's files
 		return *message(err)
 	}
 	return strings.TrimPrefix(err.Error(), code(err).Name()+": ")
-}
-
-// withoutContent cuts off how a record differs from its schema. That may quote the record, which must not reach the log.
-func withoutContent(message string) string {
-	if summary, _, _ := strings.Cut(message, ": "); strings.Contains(summary, "does not fit schema") {
-		return summary
-	}
-	return message
 }
 
 // forwardedFailed logs why the controller cannot answer a forwarded request. The broker learns only a code, and its

@@ -157,10 +157,7 @@ func (a *App) Execute(ctx context.Context, args []string) int {
 	if err = cmp.Or(unknownCommand(cmd), err); err == nil {
 		return ExitOK
 	}
-	if strings.HasPrefix(err.Error(), "unknown command ") {
-		err = usage(err)
-	}
-	a.report(cmd, suggest(cmd, err))
+	a.report(cmd, suggestFlag(cmd, err))
 	if advised, ok := errors.AsType[*advisedError](err); ok {
 		a.Notef("\n%s", advised.advice)
 	}

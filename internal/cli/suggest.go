@@ -21,35 +21,36 @@ func unknownCommand(cmd *cobra.Command) error {
 	if found, _, _ := cmd.Find(words[:1]); found != cmd {
 		return nil
 	}
-	return cmd.ValidateArgs(words)
+	var names []string
+	for _, c := range cmd.Commands() {
+		if c.IsAvailableCommand() {
+			names = append(append(names, c.Name()), c.Aliases...)
+		}
+	}
+	err := usage(cmd.ValidateArgs(words))
+	if near := textfile.Nearest(words[0], names); err != nil && near != "" {
+		return didYouMean(err, near)
+	}
+	return err
 }
 
-// suggest adds a suggestion to the error for a mistyped command or flag.
-func suggest(cmd *cobra.Command, err error) error {
-	var unknown *pflag.NotExistError
-	near := ""
-	switch text := err.Error(); {
-	case strings.HasPrefix(text, "unknown command "):
-		typed, _, _ := strings.Cut(strings.TrimPrefix(text, `unknown command "`), `"`)
-		var names []string
-		for _, c := range cmd.Commands() {
-			if c.IsAvailableCommand() {
-				names = append(append(names, c.Name()), c.Aliases...)
-			}
-		}
-		near = textfile.Nearest(typed, names)
-	case errors.As(err, &unknown) && len(unknown.GetSpecifiedName()) > 1:
-		var names []string
-		collect := func(f *pflag.Flag) { names = append(names, f.Name) }
-		cmd.Flags().VisitAll(collect)
-		cmd.InheritedFlags().VisitAll(collect)
-		if near = textfile.Nearest(unknown.GetSpecifiedName(), names); near != "" {
-			near = "--" + near
-		}
-	}
-	if near == "" {
+// suggestFlag adds a suggestion to the error for a mistyped flag.
+func suggestFlag(cmd *cobra.Command, err error) error {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok || len(unknown.GetSpecifiedName()) <= 1 {
 		return err
 	}
+	var names []string
+	collect := func(f *pflag.Flag) { names = append(names, f.Name) }
+	cmd.Flags().VisitAll(collect)
+	cmd.InheritedFlags().VisitAll(collect)
+	if near := textfile.Nearest(unknown.GetSpecifiedName(), names); near != "" {
+		return didYouMean(err, "--"+near)
+	}
+	return err
+}
+
+func didYouMean(err error, near string) error {
 	first, _, _ := strings.Cut(err.Error(), "\n")
 	return usagef("%s; did you mean %s?", first, near)
 }

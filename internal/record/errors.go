@@ -52,6 +52,8 @@ type RecordError struct {
 	// Index is the zero-based position of the record in its batch.
 	Index   int32
 	Message string
+	// Summary is set if Message may quote the record, which must not reach a log.
+	Summary string
 }
 
 // InvalidError says why a batch is refused.

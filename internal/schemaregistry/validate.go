@@ -79,7 +79,7 @@ func (v validation) batch(records iter.Seq2[record.Record, error], keys, values 
 			return v.ctx.Err()
 		}
 		if err != nil {
-			faults = append(faults, record.RecordError{Index: index, Message: fmt.Sprintf("The %s %.500v", at.name, err)})
+			faults = append(faults, at.refusal(index, err))
 		}
 		index++
 		if len(faults) == record.MaxRecordErrors {
@@ -90,6 +90,23 @@ func (v validation) batch(records iter.Seq2[record.Record, error], keys, values 
 		return nil
 	}
 	return &record.InvalidError{Kind: record.InvalidRecord, Message: "Schema validation failed. " + faults[0].Message, Records: faults}
+}
+
+// mismatch says how a payload differs from its schema, and may quote the payload.
+type mismatch struct {
+	id    format.SchemaID
+	cause error
+}
+
+func (m mismatch) summary() string { return fmt.Sprintf("does not fit schema %s", m.id) }
+func (m mismatch) Error() string   { return fmt.Sprintf("%s: %v", m.summary(), m.cause) }
+
+func (s *side) refusal(index int32, err error) record.RecordError {
+	refusal := record.RecordError{Index: index, Message: fmt.Sprintf("The %s %.500v", s.name, err)}
+	if m, ok := errors.AsType[mismatch](err); ok {
+		refusal.Summary = fmt.Sprintf("The %s %s", s.name, m.summary())
+	}
+	return refusal
 }
 
 func (v validation) check(s *side, headers []record.Header, data []byte) error {
@@ -126,7 +143,7 @@ func (v validation) check(s *side, headers []record.Header, data []byte) error {
 		if !v.mayQuote(id) {
 			err = errors.New(concealed)
 		}
-		return fmt.Errorf("does not fit schema %s: %w", id, err)
+		return mismatch{id, err}
 	}
 	return nil
 }
