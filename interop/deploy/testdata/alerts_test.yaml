@@ -97,7 +97,7 @@ tests:
       - {expr: *firing, eval_time: 35m, exp_samples: [{labels: '{alertname="OttlaConsumerGroupBehind"}', value: 1}]}
   - interval: 1m
     input_series:
-      - {series: 'ottla_bucket_warnings{job="ottla"}', values: 0+0x19 1+0x20}
+      - {series: 'ottla_health_findings{job="ottla",scope="bucket",code="uploads_failing"}', values: 0+0x19 1+0x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 24m}
       - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaBucketWarnings"}', value: 1}]}
@@ -109,7 +109,7 @@ tests:
       - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaNoWholeRestorePoint"}', value: 1}]}
   - interval: 1m
     input_series:
-      - {series: 'ottla_node_warnings{job="ottla"}', values: 0+0x19 1+0x20}
+      - {series: 'ottla_health_findings{job="ottla",scope="node",code="disk_slow"}', values: 0+0x19 1+0x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 24m}
       - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaNodeWarnings"}', value: 1}]}
@@ -239,8 +239,6 @@ tests:
       - {series: 'ottla_health_findings{job="ottla",scope="node",code="clock_skewed"}', values: 0+0x19 1+0x20}
       - {series: 'ottla_health_findings{job="ottla",scope="node",code="disk_full"}', values: 0+0x40}
       - {series: 'ottla_health_findings{job="ottla",scope="bucket",code="uploads_failing"}', values: 0+0x19 1+0x20}
-      - {series: 'ottla_node_warnings{job="ottla"}', values: 0+0x19 2+0x20}
-      - {series: 'ottla_bucket_warnings{job="ottla"}', values: 0+0x19 1+0x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 24m}
       - expr: count by (alertname, code) (ALERTS{alertstate="firing"})

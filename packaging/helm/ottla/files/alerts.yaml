@@ -176,14 +176,12 @@ groups:
           summary: "The metrics of {{ $labels.job }} leave out some {{ $labels.kind }}, so alerts on those cannot fire."
           description: For group_lags, run 'ottla cluster health' and 'ottla group lag'. For the other kinds, raise ottla.metrics.partitions.max or ottla.memory.max, or silence that kind.
       - alert: OttlaBucketWarnings
-        # One alert for each code. The second line is for nodes of 0.4.0 and earlier, which have no codes.
-        expr: >-
-          ottla_health_findings{job=~"ottla.*",scope="bucket"} > 0
-          or (ottla_bucket_warnings{job=~"ottla.*"} > 0 unless ignoring (code, scope) ottla_health_findings{job=~"ottla.*"})
+        # One alert for each code.
+        expr: ottla_health_findings{job=~"ottla.*",scope="bucket"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} reports {{ or $labels.code `a warning` }} about tiering, backup or a restore."
+          summary: "{{ $labels.instance }} reports {{ $labels.code }} about tiering, backup or a restore."
           description: Run 'ottla cluster health' and 'ottla bucket check'.
       - alert: OttlaNoWholeRestorePoint
         expr: ottla_backup_whole_point_age_seconds{job=~"ottla.*"} > 900
@@ -235,12 +233,10 @@ groups:
           summary: "The source of mirror {{ $labels.mirror }} has records that promoted topics lack."
           description: Both sites are writable. Take the next step that 'ottla mirror status' names.
       - alert: OttlaNodeWarnings
-        # One alert for each code. The second line is for nodes of 0.4.0 and earlier, which have no codes.
-        expr: >-
-          ottla_health_findings{job=~"ottla.*",scope="node"} > 0
-          or (ottla_node_warnings{job=~"ottla.*"} > 0 unless ignoring (code, scope) ottla_health_findings{job=~"ottla.*"})
+        # One alert for each code.
+        expr: ottla_health_findings{job=~"ottla.*",scope="node"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} reports {{ or $labels.code `a warning` }}."
+          summary: "{{ $labels.instance }} reports {{ $labels.code }}."
           description: Run 'ottla cluster health', which names cause and remedy.

@@ -56,11 +56,6 @@ namespace: {{ quote .Release.Namespace }}
 {{ required "image.repository is missing: push the image of 'make dist' to your registry, and name it here" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end -}}
 
-{{/* Not empty if image.tag names a release before 0.6.0, which lacks some of the flags. */}}
-{{- define "ottla.oldImage" -}}
-{{ regexFind "^v?0\\.[1-5]\\.\\d" (.Values.image.tag | default "") }}
-{{- end -}}
-
 {{- define "ottla.containerSecurity" -}}
 {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 {{- end -}}

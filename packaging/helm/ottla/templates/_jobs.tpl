@@ -69,11 +69,9 @@ while runs {{ $sets.broker.name }}-$brokers.{{ $sets.broker.domain }}; do broker
 if [ $brokers -gt {{ $count }} ]; then
   /ottla broker drained $(seq {{ $count }} $((brokers - 1))) -F $dir/admin.properties || refuse "This revision has only {{ $count }} brokers."
 fi
-{{- if not (include "ottla.oldImage" .) }}
 {{- range $sets }}
 /ottla container await-roll --timeout 30s $(seq 0 {{ sub .count 1 }} | sed 's|.*|http{{ if $.Values.tls.secret }}s{{ end }}://{{ .name }}-&.{{ .domain }}:9644|') ||
   refuse "Bring that pod back first. If this change is its remedy, add --no-hooks, and delete the pod right afterwards."
-{{- end }}
 {{- end }}
 {{- end -}}
 

@@ -4,7 +4,6 @@
 {{- $v := $root.Values }}
 {{- $scheme := ternary "HTTP" "HTTPS" (empty $v.tls.secret) }}
 {{- $set := get (include "ottla.sets" $root | fromYaml) $role }}
-{{- $old := include "ottla.oldImage" $root }}
 {{- $broker := eq $role "broker" }}
 {{- $own := ternary $v.brokers $v.controllers $broker }}
 {{- $labels := printf "%s, app.kubernetes.io/component: %s" (include "ottla.labels" $root) $role }}
@@ -18,8 +17,6 @@
 {{- end }}
 {{- with $v.tls.caSecret }}{{ $_ := set $secrets "ca" (list . "ca.crt") }}{{ end }}
 {{- if $broker }}
-  {{- /* An old program reads the file only at its start. */}}
-  {{- if $old }}{{ $_ := set $annotations "ottla/settings" (include "ottla.apply" $root | sha256sum) }}{{ end }}
   {{- with ($v.sso).caSecret }}{{ $_ := set $secrets "sso" (list . "ca.crt") }}{{ end }}
   {{- /* With all its keys, so that a new user changes no pod. */}}
   {{- with $v.auth.secret }}{{ $_ := set $secrets "users" (list .) }}{{ end }}
@@ -123,7 +120,7 @@ spec:
               - sh
               - -c
               - exec /ottla container await-stop --timeout {{ int $v.stopWaitSeconds }}s {{ lower $scheme }}://$POD_NAME.{{ $set.domain }}:9644
-                {{- if not $old }} --others {{ include "ottla.fullname" $root }}-ready.{{ $root.Release.Namespace }}.svc.{{ $v.clusterDomain }}.{{ end }}
+                --others {{ include "ottla.fullname" $root }}-ready.{{ $root.Release.Namespace }}.svc.{{ $v.clusterDomain }}.
       terminationMessagePolicy: FallbackToLogsOnError
       resources: {{ toJson $own.resources }}
       securityContext: {{ include "ottla.containerSecurity" $root }}

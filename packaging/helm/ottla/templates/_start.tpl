@@ -67,15 +67,14 @@ listen EXTERNAL 9094 "${outside:?external.hosts has no name for this broker}:{{ 
 trap 'exit 0' TERM
 [ ! -e /etc/ottla/release/maintenance ] || echo "The node does not start while the release has maintenance=true."
 while [ -e /etc/ottla/release/maintenance ]; do sleep 1; done
-{{- if and (eq (include "ottla.controllers" $root) "1") (not (include "ottla.oldImage" $root)) }}
+{{- if eq (include "ottla.controllers" $root) "1" }}
 {{- /* No other voter would tell the only one that it has lost its disk. */}}
 if {{ $root.Values.controllers.dedicated }} || [ $(cat /etc/ottla/release/brokers) -gt 1 ]; then
   echo ottla.bootstrap.peers={{ (include "ottla.sets" $root | fromYaml).broker.domain }}:9644 >>$dir/$POD_NAME.properties
 fi
 {{- end }}
 exec /ottla serve $settings
-{{- if eq (last .) "broker" }} --apply=$dir/apply.yaml
-  {{- if not (include "ottla.oldImage" $root) }} --apply-watch --apply-brokers=$(cat /etc/ottla/release/brokers){{ end }}
+{{- if eq (last .) "broker" }} --apply=$dir/apply.yaml --apply-watch --apply-brokers=$(cat /etc/ottla/release/brokers)
   {{- if $root.Values.brokers.rackFromZone }} "--set=broker.rack=$ZONE"{{ end }}
 {{- end }} "$@"
 {{- end -}}

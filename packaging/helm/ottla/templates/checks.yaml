@@ -5,6 +5,9 @@
 {{- if not (regexMatch "^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$" $name) }}
   {{- fail (printf "the name %s becomes a host name: give the release or fullnameOverride one of at most 40 small letters, digits and inner hyphens that begins with a letter" $name) }}
 {{- end }}
+{{- if regexMatch "^v?0\\.[1-7]\\.\\d" ($v.image.tag | default "") }}
+  {{- fail (printf "image.tag %s is a release before 0.8.0, which this chart cannot run: use the chart of that release" $v.image.tag) }}
+{{- end }}
 {{- range list "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" "ottla/controllers" }}
   {{- if hasKey ($v.pod.labels | default dict) . }}
     {{- fail (printf "pod.labels has %s, which the chart's selectors use: remove it" .) }}

@@ -15,14 +15,3 @@ data:
   {{- if .Values.maintenance }}
   maintenance: "true"
   {{- end }}
-{{- $old := (lookup "v1" "ConfigMap" .Release.Namespace $name).data | default dict }}
-{{- if and .Release.IsUpgrade (hasKey $old "admin.properties") }}
----
-# The pods of a chart before 0.6.0 have their settings here, and may restart during the roll.
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: {{ $name }}
-  {{ include "ottla.metadata" . }}
-data: {{ toJson $old }}
-{{- end }}

@@ -12,11 +12,11 @@
 ---
 {{ include "ottla.job" (dict "root" . "name" "check" "hook" (ternary "pre-rollback,pre-upgrade" "pre-rollback" $stopsPods) "seconds" 240 "script" (include "ottla.checkChange" .)) }}
 
-{{- $files := lookup "v1" "ConfigMap" $namespace (print $name "-release") | default (lookup "v1" "ConfigMap" $namespace $name) }}
+{{- $files := lookup "v1" "ConfigMap" $namespace (print $name "-release") }}
 {{- $changed := ne (dig "data" "apply.yaml" "topics: []" $files | trim | trimSuffix "\n...") (include "ottla.apply" .) }}
 {{- /* A failed job stays, so the same mistake fails the next upgrade too. */}}
 {{- $failed := lookup "batch/v1" "Job" $namespace (print $name "-apply-see-its-log") }}
-{{- if and $running (or $changed $failed) (not .Values.maintenance) (not (include "ottla.oldImage" .)) }}
+{{- if and $running (or $changed $failed) (not .Values.maintenance) }}
 {{- /* An entry may need the new brokers or their new settings. */}}
 {{- $retries := ternary "4m" "15s" (or $rolls (lt $running (int .Values.brokers.count))) }}
 ---
