@@ -18,7 +18,7 @@ import (
 	"ottla/interop/target"
 )
 
-// TestSingleSignOn has the settings that release 0.5.0 documents for Keycloak.
+// TestSingleSignOn has the settings that the manual gives for Keycloak.
 func TestSingleSignOn(t *testing.T) {
 	signOn(t, "sso.js", func(addr, nodes, alone string) provider {
 		target.StartKeycloak(t, strings.NewReplacer("$NODES", nodes, "$ALONE", alone), addr, "--hostname=http://"+addr)

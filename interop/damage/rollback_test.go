@@ -17,12 +17,12 @@ import (
 	"ottla/interop/target"
 )
 
-// TestRollback lets a program that keeps no record of the files delete and rewrite segments. The present
+// TestRollback lets the previous release and Apache Kafka delete and rewrite segments. The present
 // release must not take that for damage, whether that program was stopped or killed.
 func TestRollback(t *testing.T) {
-	t.Run("0.7.0", func(t *testing.T) {
+	t.Run(target.PreviousRelease, func(t *testing.T) {
 		c := newCluster(t)
-		c.rollBack(migration.Ottla, target.Release(t, "0.7.0"))
+		c.rollBack(migration.Ottla, target.Release(t, target.PreviousRelease))
 	})
 	t.Run("kafka", func(t *testing.T) { newCluster(t).rollBack(migration.Kafka, "") })
 }

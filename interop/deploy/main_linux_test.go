@@ -20,10 +20,12 @@ const (
 	limit   = 6 * time.Minute
 	version = "1.2.3" // of the release that these tests build
 	// The chart is upgraded from this release.
-	oldVersion, oldCommit = "0.5.0", "3ef33afb"
+	oldVersion = target.PreviousRelease
 	// releaseVariable names the folder of the release to the process inside the namespaces.
 	releaseVariable = "DEPLOY_TEST_RELEASE"
 )
+
+var oldCommit = target.ReleaseCommits[oldVersion]
 
 func TestMain(m *testing.M) {
 	system, _ := os.ReadFile("/etc/debian_version")

@@ -86,10 +86,7 @@ func TestRestoreUnderAnExactlyOnceCopier(t *testing.T) {
 
 // While the releases are mixed, they also restore a topic together. At the end all disks are destroyed.
 func TestUpgradeWithTieringAndBackup(t *testing.T) {
-	fromReleases(t, upgradeWithTieringAndBackup, "0.3.0", "0.7.0")
-}
-
-func upgradeWithTieringAndBackup(t *testing.T, released string) {
+	released := release(t, target.PreviousRelease)
 	c := newBackedUpCluster(t)
 	present := c.program
 	c.program = released

@@ -41,11 +41,16 @@ type node struct {
 	dir, installed         string
 	addr, controller, http string
 	process                *target.Broker
+	onlyBroker             bool
 }
 
 func newCluster(t *testing.T, settings map[string]string) *cluster {
 	t.Parallel()
-	return &cluster{T: t, program: must(target.Binary()), settings: settings}
+	return newClusterOf(t, must(target.Binary()), settings)
+}
+
+func newClusterOf(t *testing.T, program string, settings map[string]string) *cluster {
+	return &cluster{T: t, program: program, settings: settings}
 }
 
 // add makes a machine. Each node lists it as a voter from its next start on.
@@ -83,10 +88,15 @@ func (n *node) properties() string { return filepath.Join(n.dir, "server.propert
 func (n *node) configure() {
 	var voters []string
 	for _, v := range n.nodes {
-		voters = append(voters, fmt.Sprint(v.id, "@", v.controller))
+		if !v.onlyBroker {
+			voters = append(voters, fmt.Sprint(v.id, "@", v.controller))
+		}
 	}
 	text := fmt.Sprintf("node.id=%d\nlisteners=PLAINTEXT://%s,CONTROLLER://%s\ncontroller.quorum.voters=%s\nlog.dirs=%s\nottla.http.listener=%s\n",
 		n.id, n.addr, n.controller, strings.Join(voters, ","), n.data(), n.http)
+	if n.onlyBroker {
+		text = strings.Replace(text, ",CONTROLLER://"+n.controller, "\nprocess.roles=broker\ncontroller.listener.names=CONTROLLER", 1)
+	}
 	for key, value := range n.settings {
 		text += key + "=" + value + "\n"
 	}

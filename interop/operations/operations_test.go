@@ -148,10 +148,7 @@ func TestAllDisksAreReplacedUnderLoad(t *testing.T) {
 }
 
 func TestUpgradeAndRollback(t *testing.T) {
-	fromReleases(t, upgradeAndRollBack, "0.2.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0")
-}
-
-func upgradeAndRollBack(t *testing.T, released string) {
+	released := release(t, target.PreviousRelease)
 	c := newCluster(t, workload.Settings(3))
 	present := c.program
 	install := func(program string) func(*node) {
@@ -164,12 +161,10 @@ func upgradeAndRollBack(t *testing.T, released string) {
 	c.underLoad(install(present), func(n *node) { n.follow("Replace a disk") }, install(released))
 }
 
-// fromReleases runs a test with the program of each release. The builds end before the clusters start.
-func fromReleases(t *testing.T, test func(t *testing.T, released string), numbers ...string) {
+// release returns the program of a release. Call it before newCluster, so that the build ends before any cluster starts.
+func release(t *testing.T, number string) string {
 	if !target.Long() {
-		t.Skip("it builds releases; make test-long runs it")
+		t.Skip("it builds a release; make test-long runs it")
 	}
-	for _, number := range numbers {
-		t.Run(number, func(t *testing.T) { test(t, target.Release(t, number)) })
-	}
+	return target.Release(t, number)
 }

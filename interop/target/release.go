@@ -4,13 +4,22 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
+
+	"ottla/internal/release"
 )
 
-// releases has the commit of each release that can form a cluster.
-var releases = map[string]string{"0.2.0": "98f4c42", "0.3.0": "79c4b2a", "0.4.0": "ffafd0a7", "0.5.0": "3ef33afb", "0.6.0": "49d59e03", "0.7.0": "b382132e"}
+// A rolling upgrade reaches back to PreviousRelease, and refuses RefusedRelease.
+const (
+	PreviousRelease = release.Previous
+	RefusedRelease  = "0.7.0"
+)
 
-// Release returns the program of a release, such as "0.7.0". It builds it from the history, unless the
-// folder that OTTLA_RELEASES names has a file such as ottla-0.7.0.
+// ReleaseCommits has the commit of each of them.
+var ReleaseCommits = map[string]string{PreviousRelease: "f891da52", RefusedRelease: "b382132e"}
+
+// Release returns the program of a release, such as "0.8.0". It builds it from the history, unless the
+// folder that OTTLA_RELEASES names has a file such as ottla-0.8.0.
 func Release(t Scope, number string) string {
 	t.Helper()
 	if folder := os.Getenv("OTTLA_RELEASES"); folder != "" {
@@ -18,7 +27,7 @@ func Release(t Scope, number string) string {
 			return program
 		}
 	}
-	commit := releases[number]
+	commit := ReleaseCommits[number]
 	if exec.Command("git", "cat-file", "-e", commit).Run() != nil {
 		Missing(t, "commit "+commit+" in the history; run git fetch --unshallow")
 	}
@@ -26,10 +35,19 @@ func Release(t Scope, number string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	build := exec.Command("sh", "-c", `git -C "$0" archive "$1" | tar x && go build ./cmd/ottla`, root, commit)
+	program := filepath.Join(BuildDir(), "ottla-"+number)
+	building.Lock()
+	defer building.Unlock()
+	if _, err := os.Stat(program); err == nil {
+		return program
+	}
+	// With -trimpath the build cache serves the next package too, although the folder differs.
+	build := exec.Command("sh", "-c", `git -C "$0" archive "$1" | tar x && go build -trimpath -o "$2" ./cmd/ottla`, root, commit, program)
 	build.Dir = t.TempDir()
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	return filepath.Join(build.Dir, "ottla")
+	return program
 }
+
+var building sync.Mutex

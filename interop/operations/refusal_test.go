@@ -1,0 +1,110 @@
+package operations
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"ottla/interop/target"
+)
+
+// refusalOf is the beginning of the message that refuses a node.
+func refusalOf(n *node) string {
+	return fmt.Sprintf("node %d runs a release of Ottla before %s", n.id, target.PreviousRelease)
+}
+
+// The way of a cluster that is two releases behind: no roll, but an upgrade of all nodes at once.
+func TestOlderReleaseIsRefused(t *testing.T) {
+	old := release(t, target.RefusedRelease)
+	c := newCluster(t, map[string]string{"default.replication.factor": "3"})
+	present := c.program
+	c.program = old
+	first, second, third := c.add(), c.add(), c.add()
+	c.start(first, second, third)
+	c.wantOutput("1\n2\n3\n", "sh", "-c", `seq 3 | "$0" produce orders -b "$1" && "$0" consume orders -e -b "$1"`, old, first.addr)
+
+	c.wantOutput(refusalOf(first), present, "topic", "delete", "orders", "--execute", "-b", first.addr)
+	standby := newClusterOf(t, present, nil).add()
+	standby.start(standby)
+	c.wantOutput(refusalOf(first), present, "mirror", "create", "old", "--from", first.addr, "-b", standby.addr)
+	first.run("systemctl stop ottla")
+	first.wantRefusal(present, refusalOf(second), true)
+
+	second.run("systemctl stop ottla")
+	third.run("systemctl stop ottla")
+	first.installed, second.installed = present, present
+	c.start(first, second)
+	third.wantRefusal(old, refusalOf(third), false)
+	third.installed = present
+	c.start(third)
+	first.run("ottla cluster health --wait")
+	if got := third.run("ottla consume orders -e"); got != "1\n2\n3\n" {
+		t.Errorf("after the upgrade the topic has %q", got)
+	}
+}
+
+// Brokers without the role of a controller have no handshake that would show their release.
+func TestOlderBrokerIsRefused(t *testing.T) {
+	old := release(t, target.RefusedRelease)
+	c := newCluster(t, nil)
+	present := c.program
+	c.program = old
+	voter, broker := c.add(), c.add()
+	broker.onlyBroker = true
+	c.start(voter, broker)
+
+	broker.run("systemctl stop ottla")
+	broker.wantRefusal(present, refusalOf(voter), true)
+	c.start(broker)
+	voter.run("systemctl stop ottla")
+	voter.wantRefusal(present, refusalOf(broker), true)
+
+	broker.process.Kill()
+	voter.installed = present
+	c.start(voter)
+	broker.wantRefusal(old, "UNSUPPORTED_VERSION", false)
+	if !strings.Contains(voter.process.Log(), refusalOf(broker)) {
+		t.Error("the controller does not say why it refuses the broker")
+	}
+}
+
+// wantRefusal starts a program on the node's folder, and expects it to end with a reason.
+func (n *node) wantRefusal(program, reason string, unchanged bool) {
+	n.Helper()
+	before := n.files()
+	n.wantOutput(reason, program, "serve", "-c", n.properties())
+	if unchanged && !maps.Equal(before, n.files()) {
+		n.Errorf("the refused start has changed the folder of node %d", n.id)
+	}
+}
+
+func (c *cluster) wantOutput(part string, argv ...string) {
+	c.Helper()
+	ctx, cancel := context.WithTimeout(c.Context(), limit)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + c.TempDir()}
+	out, err := cmd.CombinedOutput()
+	if !strings.Contains(string(out), part) || ctx.Err() != nil {
+		c.Fatalf("%v: want an end with %q: %v\n%s", argv[1:], part, errors.Join(err, ctx.Err()), out)
+	}
+}
+
+// files returns the content of each file in the node's folder.
+func (n *node) files() map[string]string {
+	files := map[string]string{}
+	n.check(filepath.WalkDir(n.data(), func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			files[path] = string(must(os.ReadFile(path)))
+		}
+		return err
+	}))
+	return files
+}
