@@ -107,8 +107,6 @@ func ActAs(ctx context.Context, conn kmsg.Requestor, user acl.Caller) error {
 		return fmt.Errorf("acting as %s: %w", principal, code)
 	case principal == acl.Internal:
 		return nil // the node's own clients go on with the node's rights
-	case user.Groups != "":
-		return fmt.Errorf("a broker would ignore the groups of %s; all nodes need Ottla 0.5.0 or later: %w", principal, code)
 	default:
 		return fmt.Errorf("a broker that runs Apache Kafka cannot be asked in the name of %s. Run 'ottla console' with that user's login instead: %w", principal, code)
 	}

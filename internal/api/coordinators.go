@@ -76,7 +76,7 @@ func (h *Handler) CreateReplicated(ctx context.Context, t kmsg.CreateTopicsReque
 		return protocol.UnknownServerError
 	}
 	code := create()
-	if code == protocol.InvalidConfig { // the controller of Kafka or of an older release knows no targets
+	if code == protocol.InvalidConfig { // the controller of Kafka knows no targets
 		t.Configs = slices.DeleteFunc(t.Configs, func(c kmsg.CreateTopicsRequestTopicConfig) bool {
 			return c.Name == config.TargetReplicas || c.Name == config.TargetMinISR
 		})

@@ -18,7 +18,7 @@ func (h *Handler) writerOf(r *Request, named []byte) (service.Writer, error) {
 	switch account, isUser := r.quotaClient(); {
 	case !isUser:
 		w.Kind = service.Internal
-	case h.Authorizer != nil && h.fromBroker(r): // the dead letters of an earlier release
+	case h.Authorizer != nil && h.fromBroker(r): // the dead letters of Apache Kafka
 	default:
 		w.Account = account
 	}

@@ -19,7 +19,7 @@ type index struct {
 	bounds
 	// Firsts has the first point of each series that is known to have one, in order.
 	Firsts []point.Name
-	// The rest is a second value of the catalog, which earlier releases ignore.
+	// The rest is a second value of the catalog.
 	running
 	Begins []begin
 }

@@ -13,7 +13,6 @@ import (
 
 	"ottla/internal/backup/point"
 	"ottla/internal/metadata"
-	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/tier"
 	"ottla/internal/tier/extent"
@@ -111,7 +110,7 @@ func (w *writer) findLost(ctx context.Context, img *metadata.Image, next *state)
 	err := eachBroker(asked, func(broker int32, ends []held) error {
 		for ends := range slices.Chunk(ends, maxOrders) {
 			r, err := w.ask(ctx, broker, askTimeout, appendList([]byte{kindLost}, ends))
-			if err != nil && !cannotTellLosses(err) {
+			if err != nil {
 				return err
 			}
 			mu.Lock()
@@ -125,12 +124,6 @@ func (w *writer) findLost(ctx context.Context, img *metadata.Image, next *state)
 		return nil
 	})
 	return slices.Compact(slices.Sorted(slices.Values(topics))), err
-}
-
-// cannotTellLosses knows the exact answer of release 0.3.0, which has no code for it. All later releases serve kindLost.
-func cannotTellLosses(err error) bool {
-	answer, ok := errors.AsType[*protocol.Error](err)
-	return ok && answer.Message == "this Ottla does not know the backup request 6; upgrade it"
 }
 
 // serveLost answers with the partitions whose log ends below the offset, or has later records there.

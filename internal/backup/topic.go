@@ -54,8 +54,7 @@ func oldestInUse(img *metadata.Image) int64 {
 // runRestores restores topics into the running cluster, while this node leads the catalog.
 //
 //  1. A client creates a topic with config.RestoreFrom. Its partitions refuse all clients.
-//  2. Their leaders fill them (fill.go). This node asks how far they are, again and again; a
-//     broker of release 0.3 fills only when it is asked.
+//  2. Their leaders fill them (fill.go). This node asks how far they are, again and again.
 //  3. When all are done, the controller removes the config.
 //
 // Rejected: giving the new topic the extents of the old one. Their leader epochs are above its

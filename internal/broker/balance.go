@@ -65,7 +65,7 @@ func (n *Node) reportLoads(ctx context.Context) {
 			last = answer
 		}
 		n.balancing.status.Store(answer.Status)
-		if answer.Status != nil && answer.Status.Mode == string(config.BalanceFull) && answer.DiskPercent > 0 {
+		if answer.Status != nil && answer.Status.Mode == string(config.BalanceFull) {
 			n.balanceDirs(&dirs, answer.DiskPercent)
 		}
 	}

@@ -132,7 +132,7 @@ func (n *Node) noteStanding(ctx context.Context, resp *kmsg.BrokerHeartbeatRespo
 	published, _ := n.publisher.published()
 	value, _ := protocol.Tag(&resp.UnknownTags, protocol.StatusTag)
 	told, ok := protocol.ParseStanding(value)
-	if !ok { // Kafka, or an earlier release
+	if !ok { // Apache Kafka
 		told = protocol.Standing{Committed: img.Offset, Sick: resp.IsFenced, Replaced: resp.IsFenced}
 		if resp.IsFenced && n.listed(img) {
 			told.Committed++

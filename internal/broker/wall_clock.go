@@ -114,7 +114,7 @@ func (n *Node) clockPeers() map[int32]*interbroker.Pool {
 	return peers
 }
 
-// askClock returns no sample for Apache Kafka and earlier releases, which ignore the tag.
+// askClock returns no sample for Apache Kafka, which ignores the tag.
 func (n *Node) askClock(ctx context.Context, pool *interbroker.Pool, id int32) ([]wallclock.Sample, error) {
 	req := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "ottla", ClientSoftwareVersion: "1"}
 	req.UnknownTags.Set(protocol.ClockTag, nil)

@@ -19,7 +19,7 @@ func (a *App) clusterUpgrade(l *link) *cobra.Command {
 		Short: "Raise the levels of features, such as metadata.version",
 		Long: `Raise the named features, or all but kraft.version, to the highest levels that the nodes support.
 Run it after all nodes have the new release. A higher metadata.version cannot be undone:
-earlier releases of Ottla and Apache Kafka can then neither join nor open the folders.
+a program that lacks that level, such as an earlier Apache Kafka, can then neither join nor open the folders.
 
 The command shows its plan and changes nothing without --execute.`,
 		Args:    cobra.ArbitraryArgs,

@@ -68,7 +68,7 @@ func (m *mover) run(cmd *cobra.Command, plan func(placement.Cluster) ([]placemen
 		if err != nil {
 			return err
 		}
-		if fewer := fewerReplicas(moves); len(fewer) > 0 { // --file of earlier releases refuses even an empty plan_warnings
+		if fewer := fewerReplicas(moves); len(fewer) > 0 {
 			m.app.Warn(client.Proposal{Replicas: fewer}.Warnings(ctx, m.client))
 		}
 		if err := m.printPlan(c, moves, client.MeasureMoves(ctx, m.client, moves, m.timeout)); err != nil || len(moves) == 0 && !m.execute {

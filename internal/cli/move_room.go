@@ -63,7 +63,7 @@ func (m *mover) balance(ctx context.Context, c placement.Cluster) ([]placement.M
 
 func (m *mover) measureRoom(ctx context.Context, c placement.Cluster) placement.Cluster {
 	c, warnings := client.MeasureRoom(ctx, m.client, c, 0, m.timeout)
-	if len(warnings) > 0 { // --file of earlier releases refuses even an empty plan_warnings
+	if len(warnings) > 0 {
 		m.app.Warn(warnings)
 	}
 	return c

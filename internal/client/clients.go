@@ -19,7 +19,7 @@ type Clients struct {
 }
 
 // ErrNoClientList means that no broker knows the request of ListClients.
-var ErrNoClientList = errors.New("this cluster does not list its clients: that needs Ottla 0.7.0 or later")
+var ErrNoClientList = errors.New("this cluster does not list its clients: Apache Kafka cannot")
 
 // ListClients lists all clients if the caller may describe the cluster, and else those of the caller's user.
 func ListClients(ctx context.Context, cl *kgo.Client) (Clients, error) {

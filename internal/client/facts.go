@@ -15,7 +15,7 @@ import (
 
 // AskFacts asks all brokers what they have seen, and merges their answers. The report lists the brokers that gave
 // none as Missing. If no broker gave any, the report is nil. The error is then nil too if a broker does not know
-// the request, as with Apache Kafka and releases before 0.7.0.
+// the request, as with Apache Kafka.
 func AskFacts(ctx context.Context, cl *kgo.Client, q facts.Query) (*facts.Report, error) {
 	cluster, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, cl)
 	if err != nil {

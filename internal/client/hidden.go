@@ -37,7 +37,7 @@ func RequireNoneHidden(ctx context.Context, cl *kgo.Client, brokers []int32) err
 		switch has, err := listsLogs(ctx, cl.Broker(int(id))); {
 		case err != nil:
 			return fmt.Errorf("cannot tell whether broker %d has replicas of topics that you may not describe: %w. "+
-				"You need Describe on the cluster. With Apache Kafka or an earlier release, the broker must also be running", id, err)
+				"You need Describe on the cluster. With Apache Kafka, the broker must also be running", id, err)
 		case has:
 			return fmt.Errorf("broker %d still has logs. They belong to topics that you may not describe, or to replicas that it has not deleted yet", id)
 		}

@@ -74,14 +74,8 @@ func ReadIdentities(ctx context.Context, cl *kgo.Client) (*TopicIdentities, erro
 	}
 	names := slices.Sorted(maps.Keys(all.ByName))
 	for some := range slices.Chunk(names, topicsPerRequest) {
-		withheld, err := all.describe(ctx, cl, some)
-		if err != nil {
+		if err := all.describe(ctx, cl, some); err != nil {
 			return nil, fetch.MayPass(err)
-		}
-		for _, id := range BrokerIDs(meta) {
-			if left, err := all.describe(ctx, cl.Broker(int(id)), withheld); err == nil {
-				withheld = left
-			}
 		}
 	}
 	for _, name := range names {
@@ -93,18 +87,14 @@ func ReadIdentities(ctx context.Context, cl *kgo.Client) (*TopicIdentities, erro
 	return all, nil
 }
 
-// describe returns the topics whose former ones a broker has withheld. A release before 0.5.0 takes them for a secret.
-func (all *TopicIdentities) describe(ctx context.Context, from kmsg.Requestor, names []string) (withheld []string, _ error) {
-	if len(names) == 0 {
-		return nil, nil
-	}
+func (all *TopicIdentities) describe(ctx context.Context, from kmsg.Requestor, names []string) error {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, name := range names {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: identityKeys})
 	}
 	resp, err := req.RequestWith(ctx, from)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	for _, r := range resp.Resources {
 		t := all.ByName[r.ResourceName]
@@ -112,15 +102,13 @@ func (all *TopicIdentities) describe(ctx context.Context, from kmsg.Requestor, n
 			continue
 		}
 		if t.Unread = ErrorForCode(r.ErrorCode, r.ErrorMessage); kerr.IsRetriable(t.Unread) {
-			return nil, t.Unread
+			return t.Unread
 		}
 		for _, c := range r.Configs {
-			if t.Configs[c.Name] = Deref(c.Value); c.Name == config.FormerTopics && c.IsSensitive {
-				withheld = append(withheld, t.Name)
-			}
+			t.Configs[c.Name] = Deref(c.Value)
 		}
 	}
-	return withheld, nil
+	return nil
 }
 
 // IsCopied tells whether another topic has or had the records of one.

@@ -27,7 +27,7 @@ type statusRequest struct {
 	topics []kmsg.DescribeLogDirsRequestTopic
 	// controllers has the brokers ask the dedicated controllers too.
 	controllers bool
-	// onlyDelays needs DescribeConfigs on the topics instead. Before release 0.5.0 the answer has no status.
+	// onlyDelays needs DescribeConfigs on the topics instead.
 	onlyDelays bool
 	// orDelays falls back to onlyDelays.
 	orDelays bool
@@ -110,7 +110,7 @@ func firstFailure(answers health.Answers) error {
 	return nil
 }
 
-// BrokersMarkLetters asks for the delays of no topic, which came with the same release.
+// BrokersMarkLetters is false beside Apache Kafka. It asks for the delays of no topic, which needs no right.
 func BrokersMarkLetters(ctx context.Context, cl *kgo.Client) (marks bool, _ error) {
 	meta, err := MetadataOf(ctx, cl, []string{})
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 // ResourcePolicies is the type of the resource whose configs are topicrule.Policies. Its name is empty.
 const ResourcePolicies kmsg.ConfigResourceType = 105
 
-// ReadPolicies returns the topic policies of a cluster. Apache Kafka and releases before 0.8.0 answer INVALID_REQUEST.
+// ReadPolicies returns the topic policies of a cluster. Apache Kafka answers INVALID_REQUEST.
 func ReadPolicies(ctx context.Context, cl *kgo.Client) (topicrule.Policies, error) {
 	values, err := configValues(ctx, cl, ResourcePolicies, []string{""})
 	return values[""], withoutResource(err)

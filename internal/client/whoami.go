@@ -14,7 +14,7 @@ import (
 // Identity is the caller as a broker sees it. A page that lists its ACLs must also mention HiddenACLs and AllowIfNoACL.
 type Identity = acl.Identity
 
-// WhoAmI needs no right. It returns nil if the broker does not tell, as Apache Kafka and releases before 0.6.0 do not.
+// WhoAmI needs no right. It returns nil if the broker does not tell, as with Apache Kafka.
 func WhoAmI(ctx context.Context, cl *kgo.Client) (who *Identity, _ error) {
 	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
 	req.UnknownTags.Set(protocol.IdentityTag, nil)

@@ -18,7 +18,7 @@ func (v *visit) clients() {
 func (c *call) showClients() error {
 	all, err := client.ListClients(c.ctx, c.kafka)
 	if errors.Is(err, client.ErrNoClientList) {
-		c.addText("Only Ottla 0.7.0 and later list their clients.")
+		c.addText("Apache Kafka does not list its clients.")
 		return nil
 	} else if err != nil {
 		return err

@@ -28,7 +28,7 @@ type field struct {
 	Choices  []string
 	Required bool
 	use      use
-	// optional lets a request leave out a choice, as those do that were written for an earlier release.
+	// optional lets a request leave out a choice.
 	optional bool
 }
 

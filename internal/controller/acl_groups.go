@@ -30,7 +30,7 @@ func ACLsFeature(claim string) kmsg.BrokerRegistrationRequestFeature {
 }
 
 // TakesServiceRequests tells whether a broker answers a protocol.ServiceRequest, if only with an error.
-// Apache Kafka and the first releases close the connection. b may be nil.
+// Apache Kafka closes the connection. b may be nil.
 func TakesServiceRequests(b *metadata.Broker) bool {
 	return b != nil && slices.ContainsFunc(b.Features, func(f metadata.BrokerFeature) bool { return f.Name == FeatureACLs })
 }
@@ -105,7 +105,7 @@ func checkGroup(v *view, b acl.Binding) error {
 		return nil
 	}
 	if why := v.whyGroupsDiffer(); why != "" {
-		return protocol.Errorf(protocol.InvalidRequest, "%s. First run the same release on all nodes, and give them the same %s.", why, config.GroupsClaim)
+		return protocol.Errorf(protocol.InvalidRequest, "%s. First run Ottla on all nodes, and give them the same %s.", why, config.GroupsClaim)
 	}
 	return nil
 }
@@ -141,7 +141,7 @@ func (c *Controller) ACLWarnings() (warnings []health.Finding) {
 	if why := v.whyGroupsDiffer(); forGroups && why != "" {
 		warnings = append(warnings, health.Finding{
 			Code: health.ACLGroupsDiffer, Message: "some nodes do not enforce the ACLs for the identity provider's groups of users",
-			Detail: why, Remedy: "run the same release on all nodes, and give them the same " + config.GroupsClaim,
+			Detail: why, Remedy: "run Ottla on all nodes, and give them the same " + config.GroupsClaim,
 		})
 	}
 	return warnings

@@ -44,7 +44,7 @@ func (c *Controller) ReportRestore(ctx context.Context, topic metadata.UUID, don
 }
 
 // forgesFormer tells whether op gives a topic former ones, although no restore creates it.
-// Deleting them is a step of a rollback to release 0.3.0.
+// Deleting them is a step of the way back to Apache Kafka.
 func forgesFormer(op configOp, all []configOp, created bool) bool {
 	if op.name != config.FormerTopics || op.op == kmsg.IncrementalAlterConfigOpDelete {
 		return false

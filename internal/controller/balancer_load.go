@@ -21,7 +21,7 @@ type LoadReport struct {
 	Broker int32
 	Epoch  int64
 	// Disks are those on which the broker may put the replica of a move: the one with the most
-	// room, and in release 0.4.0 all. Spare are its other disks that take replicas.
+	// room. Spare are its other disks that take replicas.
 	Disks, Spare []DiskSpace
 	// Replicas are those that are not empty.
 	Replicas []ReplicaLoad
@@ -44,7 +44,7 @@ type LoadAnswer struct {
 	Status   *health.Balance `json:"status"`
 	// Off asks for empty reports. Only the mode of the active controller counts.
 	Off bool `json:"off,omitempty"`
-	// DiskPercent is ottla.balance.disk.max.percent. Release 0.4.0 does not send it.
+	// DiskPercent is ottla.balance.disk.max.percent.
 	DiskPercent int `json:"disk_percent,omitempty"`
 }
 
@@ -83,9 +83,7 @@ func parseLoadReport(body []byte) (l LoadReport, err error) {
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
 		l.Replicas = append(l.Replicas, ReplicaLoad{r.Uuid(), r.Int32(), load(), load()})
 	}
-	if len(r.Src) > 0 { // release 0.4.0 ends here
-		l.Spare = readDisks(&r)
-	}
+	l.Spare = readDisks(&r)
 	if !r.Ok() {
 		return l, protocol.Errorf(protocol.InvalidRequest, "The report of a broker's load is cut short.")
 	}

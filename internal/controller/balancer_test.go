@@ -133,8 +133,7 @@ func TestLoadReportIsReadWholeOrRefused(t *testing.T) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	for n := range body {
-		const spareBytes = 20 // which release 0.4.0 does not send
-		if _, err := parseLoadReport(body[:n]); errors.Is(err, protocol.InvalidRequest) == (n == len(body)-spareBytes) {
+		if _, err := parseLoadReport(body[:n]); !errors.Is(err, protocol.InvalidRequest) {
 			t.Errorf("%d bytes: %v", n, err)
 		}
 	}

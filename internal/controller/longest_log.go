@@ -103,7 +103,7 @@ func (c *partitionChange) logEnd(replica int32) (protocol.LogEnd, bool) {
 }
 
 // ComparesLogs tells whether an election without ISR and ELR waits for the log ends of these replicas.
-// It does not beside Apache Kafka or an earlier release, which would never send them.
+// It does not beside Apache Kafka, which would never send them.
 func ComparesLogs(img *metadata.Image, replicas []int32) bool {
 	return len(replicas) > 1 && img.Feature(metadata.FeatureELRVersion) >= 1 && !slices.ContainsFunc(replicas, func(id int32) bool {
 		b := img.Broker(id)

@@ -34,7 +34,7 @@ func checkShareOrder(v *view, at metadata.ConfigResource, name, value string) er
 }
 
 // ShareOrderWarnings names the groups whose order a broker ignores. Such a broker is not refused
-// when it joins later, because the way back to Kafka or an older release must stay open.
+// when it joins later, because the way back to Kafka must stay open.
 func ShareOrderWarnings(img *metadata.Image, self int32) []health.Finding {
 	const maxNamed = 20
 	ids := brokersWithoutShareOrder(img, self)

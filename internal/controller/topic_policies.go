@@ -116,7 +116,7 @@ func (v *view) checkFactor(topic string, p *metadata.Partition, replicas int) er
 }
 
 // PolicyWarnings tells when a node ignores policies or protections. Such a node is not refused when it
-// joins later, because the way back to Kafka or an older release must stay open.
+// joins later, because the way back to Kafka must stay open.
 func (c *Controller) PolicyWarnings() []health.Finding { return policyWarnings(c.viewOfNodes()) }
 
 func policyWarnings(v *view) []health.Finding {

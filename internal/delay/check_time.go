@@ -11,7 +11,7 @@ import (
 
 // checkTimes refuses a time that is not in milliseconds, and says what to write instead.
 //
-// Rejected: to accept each form that commands take. The log keeps the text, and a leader of an earlier release would not deliver it.
+// Rejected: to accept each form that commands take. The log keeps the text, so every later leader would have to read each form.
 // Rejected: to have header.Parse refuse more. It also reads the records that are stored already.
 func checkTimes(r *record.Record, now time.Time) error {
 	for _, h := range r.Headers {

@@ -145,9 +145,9 @@ func (s *Service) Warnings() (warnings []health.Finding) {
 	if topics := ledElsewhere(s.host.Image(), s.host.NodeID); len(topics) > 0 {
 		warnings = append(warnings, health.Finding{
 			Code:    health.DelayUnsupported,
-			Message: "delay topics are led by Apache Kafka or an earlier release, which deliver nothing",
+			Message: "delay topics are led by Apache Kafka, which delivers nothing",
 			Topics:  topics,
-			Remedy:  "run this release on all brokers. The records wait until then",
+			Remedy:  "run Ottla on all brokers. The records wait until then",
 		})
 	}
 	return warnings

@@ -132,7 +132,7 @@ func (p *producer) writeRecords(ctx context.Context, to *target, entries []entry
 	return p.send(ctx, to, batch)
 }
 
-// send without a batch only asks for space. Release 0.4.0 answers that with another error.
+// send without a batch only asks for space.
 func (p *producer) send(ctx context.Context, to *target, batch record.Batch) error {
 	request := &Delivery{TargetID: to.id, Partition: p.state.Partition, Batch: batch, User: to.user}
 	err := p.call(ctx, service.Call{Topic: to.name, Partition: request.Partition, Kind: deliver, Request: request, Response: new(Delivery)})

@@ -62,7 +62,7 @@ func convertLimits(limits map[string]topicrule.Limit, convert func(name, value s
 	return converted
 }
 
-var errNoPolicies = errors.New("only Ottla 0.8.0 and later has topic policies: upgrade the cluster, or remove the section")
+var errNoPolicies = errors.New("only Ottla has topic policies: run it on all nodes, or remove the section")
 
 // readPolicies does not ask Apache Kafka, which would log an error.
 func readPolicies(ctx context.Context, o Options, all brokers) (topicrule.Policies, error) {
@@ -228,7 +228,7 @@ func (p *Plan) futureShape(want, now Topic, configs resource) *topicrule.Shape {
 	return shape
 }
 
-// exportPolicies writes no empty section, which an older release could not read.
+// exportPolicies writes no empty section, which Apache Kafka would not take.
 func (m *Manifest) exportPolicies(ctx context.Context, o Options) error {
 	stored, err := readPolicies(ctx, o, readBrokers(ctx, o))
 	if errors.Is(err, errNoPolicies) {

@@ -12,7 +12,7 @@ const (
 	// MaxLevel is 4.4-IV2, the highest level that Ottla serves.
 	MaxLevel int16 = 33
 	// DefaultLevel is 4.3-IV0, the level of a new cluster. Higher levels cannot be left, and
-	// they shut out Kafka 4.3 and the earlier releases of Ottla.
+	// they shut out Kafka 4.3.
 	DefaultLevel int16 = 30
 	// FollowerEpochLevel is 3.5-IV1, from which Kafka's followers fetch with their
 	// broker epoch (KIP-903).

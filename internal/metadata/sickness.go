@@ -33,7 +33,7 @@ func (c Cause) String() string {
 }
 
 // Sickness is what the controller has noted in a broker's registration. It is stored as features,
-// which Apache Kafka and earlier releases ignore, and which end with the broker's process.
+// which Apache Kafka ignores, and which end with the broker's process.
 type Sickness struct {
 	Cause Cause
 	// Demoted brokers lead and are in an ISR only where it has too few others: see OthersToSpare.

@@ -65,7 +65,7 @@ func (p *Partition) mayLackMarkers(was, m *metadata.Partition) bool {
 	case !p.durable.Load() || config.IsInternal(p.tp.Topic):
 		return false // the controller may have elected the longest log, which lacks no marker
 	}
-	// A controller of Kafka or of a release up to 0.4.0 forgets the last leader at the election.
+	// A controller of Kafka forgets the last leader at the election.
 	return was.Leader != p.node && !slices.Contains(was.LastKnownELR, p.node)
 }
 

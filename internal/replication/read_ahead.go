@@ -14,7 +14,7 @@ import (
 // readAhead lets a fetcher receive while it flushes. Otherwise a record would wait for the follower's running
 // flush before it is even fetched, and then for two more: that of another fetcher, and its own.
 //
-//  1. The leader agrees for each connection. Apache Kafka and releases before 0.7.0 do not.
+//  1. The leader agrees for each connection. Apache Kafka does not.
 //  2. The fetch offset stays the offset that is durable. The log end goes into a tagged field, so a leader
 //     that ignored the field would still commit nothing too early.
 //  3. After each flush, a second goroutine reports the offsets that are durable now, on the same connection.

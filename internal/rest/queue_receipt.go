@@ -72,8 +72,8 @@ func (w worded) Unwrap() error { return w.code }
 func leaderError(leader int32, code int16) error {
 	err := kerr.ErrorForCode(code)
 	if errors.Is(err, kerr.ShareSessionNotFound) || errors.Is(err, kerr.InvalidShareSessionEpoch) {
-		return unsupported.errorf("broker %d runs Apache Kafka or an earlier Ottla, which has no queues over HTTP: "+
-			"upgrade it, move its partitions, or use a share consumer", leader)
+		return unsupported.errorf("broker %d runs Apache Kafka, which has no queues over HTTP: "+
+			"run Ottla there, move its partitions, or use a share consumer", leader)
 	}
 	return err
 }

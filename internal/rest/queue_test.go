@@ -354,8 +354,8 @@ func TestQueueRefusals(t *testing.T) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
 		return unknownEpoch{conn}, err
 	}))
-	old.expect("POST /queues/g/topics/t/receive?timeout=50000", 501, "Apache Kafka or an earlier Ottla")
-	old.expect(ack("accept", receipt), 501, "Apache Kafka or an earlier Ottla")
+	old.expect("POST /queues/g/topics/t/receive?timeout=50000", 501, "runs Apache Kafka")
+	old.expect(ack("accept", receipt), 501, "runs Apache Kafka")
 	u.expect(ack("accept", receipt), 200)
 	u.take("t", 1, 1)
 }

@@ -23,7 +23,7 @@ const kindRewind service.Kind = 8
 type request struct {
 	Topic  string
 	Shards []int32
-	// Targets keeps the name that released brokers send and expect.
+	// Targets keeps the name that release 0.8.0 sends and expects.
 	Targets *coordinator.RewindTargets `json:"Cuts"`
 	// Planned means that an operator has asked for the targets, so health does not warn of them.
 	Planned bool `json:",omitempty"`

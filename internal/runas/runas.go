@@ -2,7 +2,7 @@
 // writes the dead letters of a group. It does no I/O.
 //
 // Clients see the user as the config ottla.run.as. It is stored beside the configs, under resource
-// types of its own: release 0.4.0 and Apache Kafka would refuse to alter a resource with an unknown key.
+// types of its own: Apache Kafka would refuse to alter a resource with an unknown key.
 //
 // Start reading at Setting. controller/run_as.go decides who the user is.
 package runas
@@ -69,7 +69,7 @@ func Copies(configs map[string]string) bool {
 // Find returns the setting of a topic or a group.
 func Find(img *metadata.Image, t metadata.ResourceType, name string) Setting {
 	s := Setting{At: metadata.ConfigResource{Type: t, Name: name}, Target: TargetOf(t, img.Configs(t, name))}
-	// An earlier release may have changed the target since.
+	// Apache Kafka may have changed the target since.
 	if stored := img.Configs(storedAs[t], name); s.Target != "" && stored[targetKey] == s.Target {
 		s.User, s.Copied = stored[userKey], stored[copiedKey] != ""
 	}

@@ -57,8 +57,7 @@ func (i *incarnation) sign(message []byte) string {
 func (i *incarnation) verify(message, signed string) error {
 	raw, err := base64.StdEncoding.DecodeString(signed)
 	if err != nil || len(raw) != ed25519.PublicKeySize+ed25519.SignatureSize {
-		return errors.New("a login as a node lacks the signature of a running node. It comes from somebody who has a copy of the cluster's metadata, " +
-			"or from a node of an older release, which must be restarted after its password has changed")
+		return errors.New("a login as a node lacks the signature of a running node. It comes from somebody who has a copy of the cluster's metadata")
 	}
 	public, signature := raw[:ed25519.PublicKeySize], raw[ed25519.PublicKeySize:]
 	if !i.knows(incarnationID(public)) || !ed25519.Verify(public, []byte(message), signature) {

@@ -22,7 +22,7 @@ func (c *WriteCheck) WriterFor(kind WriterKind, user acl.Caller) Writer {
 }
 
 // Require returns an error that names the right on a topic which a writer lacks. The broker that
-// writes asks first, because the leader of the target may run an earlier release.
+// writes asks first, because the leader of the target may run Apache Kafka.
 func (c *WriteCheck) Require(w *Writer, op acl.Operation, topic string) error {
 	if w.User.Principal == "" || c.Authorizer.Probe(w.User, op, acl.Topic, topic) {
 		return nil

@@ -16,8 +16,8 @@ import (
 )
 
 // Write appends a batch to a partition on any broker, with acks=all. After an error it may or
-// may not be there. The leader checks it, so the writer goes with the request. Apache Kafka and
-// releases before 0.5.0 take the broker for the producer.
+// may not be there. The leader checks it, so the writer goes with the request. Apache Kafka
+// takes the broker for the producer.
 func (h *Host) Write(ctx context.Context, w Writer, topic *metadata.Topic, partition int32, batch record.Batch, timeout time.Duration) error {
 	leader, err := leaderOf(topic, partition)
 	if err != nil {

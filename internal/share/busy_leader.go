@@ -13,7 +13,7 @@ import (
 // of the work, as with a busy key, the waits at the others would set the group's speed. So each leader tells the others
 // how many polls it has given, and a leader that has far fewer hardly lets the member wait.
 //
-// A report that is lost, or that a release before 0.8.0 refuses, only leaves the waits as they are.
+// A report that is lost only leaves the waits as they are.
 
 const kindPolls service.Kind = 41
 

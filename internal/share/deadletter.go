@@ -166,7 +166,7 @@ func (p *partition) letterWriter(img *metadata.Image, c *config.ShareGroup) (ser
 
 // deadLetterTopic returns a topic that takes dead letters, and its configs.
 // The topic must consent by a config, as in Kafka. The leader
-// checks that again, unless it runs Apache Kafka or a release before 0.5.0.
+// checks that again, unless it runs Apache Kafka.
 func (o *Options) deadLetterTopic(ctx context.Context, w *service.Writer, name string) (*metadata.Topic, *config.Topic, error) {
 	const consent = config.DeadLettersEnable
 	cfg := o.Config()

@@ -17,7 +17,7 @@ import (
 // share coordinator reminds it of those whose dead letters wait.
 //
 // It looks after each change of the topics, which includes that of a leader, and again while letters wait.
-// So a request that is lost, or that a release before 0.5.0 refuses, needs no care.
+// So a request that is lost needs no care.
 
 const kindResume service.Kind = 9
 

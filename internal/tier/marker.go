@@ -69,9 +69,6 @@ func (s *Service) checkMarker() {
 		return
 	}
 	name, err := s.askMarker()
-	if errors.Is(err, protocol.InvalidRequest) { // the catalog's leader runs an earlier release
-		s.marker.verdict.Store(&verdict{})
-	}
 	if err != nil || name == "" {
 		return
 	}
@@ -157,7 +154,7 @@ func (c *Catalog) anyBrokerFinds(ctx context.Context, name []byte) (bool, error)
 		}
 		answer, err := c.service.options.Ask(ctx, b.ID, Route, append([]byte{byte(opFinds)}, name...))
 		switch {
-		case errors.Is(err, protocol.InvalidRequest): // it has no bucket, or runs an earlier release
+		case errors.Is(err, protocol.InvalidRequest): // it has no bucket
 		case err != nil:
 			return false, fmt.Errorf("broker %d: %w", b.ID, err)
 		case string(answer) != "\x00":

@@ -20,7 +20,7 @@ import (
 // Between nodes it is the field InquiryTag of an empty AddPartitionsToTxn 5:
 //
 //	request:  proof bool, [shard int32], [producer int64, epoch int16, topic string, partition int32, leader epoch int32], exact bool
-//	response: a verdict int32 for each suspect, fences bool (from release 0.6.0 on)
+//	response: a verdict int32 for each suspect, then true, which release 0.8.0 expects
 //
 // Rejected: ListTransactions. It silently omits shards that have moved or failed, and ids that the
 // broker may not describe.
@@ -29,7 +29,7 @@ type inquiry struct {
 	// record is the tombstone of the empty id, which no producer can have.
 	proof bool
 	// exact selects judgeExactly, and answers for anyProducer. With proof it also aborts the ongoing
-	// transactions that include a partition of the suspects. Releases up to 0.4.0 ignore it, and 0.5.0 aborts nothing.
+	// transactions that include a partition of the suspects.
 	exact    bool
 	shards   []int32
 	suspects []suspect
@@ -183,31 +183,7 @@ func inquireOttla(ctx context.Context, to kmsg.Requestor, q *inquiry) ([]verdict
 	for i := range verdicts {
 		verdicts[i] = verdict(r.Int32())
 	}
-	if fences := len(r.Src) > 0; q.exact && !fences && r.Ok() {
-		return verdicts, keepUnfenced(ctx, to, q, verdicts)
-	}
 	return verdicts, r.Complete()
-}
-
-// keepUnfenced leaves a suspect open if a coordinator of release 0.5.0 could still commit it: its
-// open transaction has the suspect's epoch and partition. judge is content with either, so each
-// is asked for alone.
-func keepUnfenced(ctx context.Context, to kmsg.Requestor, q *inquiry, verdicts []verdict) error {
-	byEpoch, byPartition := slices.Clone(q.suspects), slices.Clone(q.suspects)
-	for i := range q.suspects {
-		byEpoch[i].topic, byPartition[i].Epoch = "", record.NoProducerEpoch
-	}
-	hasEpoch, err := inquireOttla(ctx, to, &inquiry{shards: q.shards, suspects: byEpoch})
-	if err != nil {
-		return err
-	}
-	hasPartition, err := inquireOttla(ctx, to, &inquiry{shards: q.shards, suspects: byPartition})
-	for i, v := range hasPartition {
-		if verdicts[i] == unknown && !v.hangs() && !hasEpoch[i].hangs() {
-			verdicts[i] = askAgain
-		}
-	}
-	return err
 }
 
 func (c *Coordinator) inquireHere(ctx context.Context, q *inquiry) (verdicts []verdict, failed error) {
@@ -299,6 +275,6 @@ func parseInquiry(body []byte) (q *inquiry, ok bool) {
 		p := Producer{r.Int64(), r.Int16()}
 		q.suspects = append(q.suspects, suspect{topicPartition{r.String(), r.Int32()}, p, r.Int32()})
 	}
-	q.exact = len(r.Src) > 0 && r.Bool()
+	q.exact = r.Bool()
 	return q, n <= maxSuspects && r.Ok()
 }

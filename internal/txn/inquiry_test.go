@@ -1,11 +1,9 @@
 package txn
 
 import (
-	"context"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
@@ -132,28 +130,6 @@ func TestCommitWaitsForTheLeader(t *testing.T) {
 		c.at.Image = img
 		if got := c.end(true); got != row.want {
 			t.Errorf("%+v: %v", row, got)
-		}
-	}
-}
-
-// Request answers an inquiry as release 0.5.0 does for an older client.
-func (c olderClient) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
-	body, _ := protocol.Tag(&req.(*kmsg.AddPartitionsToTxnRequest).UnknownTags, InquiryTag)
-	v, resp := unknown, kmsg.NewPtrAddPartitionsToTxnResponse()
-	if q, _ := parseInquiry(body); !q.exact {
-		v = c.machine.ids.find("x").judge(c.at, q.suspects[0])
-	}
-	resp.UnknownTags.Set(InquiryTag, kbin.AppendInt32(nil, int32(v)))
-	return resp, nil
-}
-
-func TestNothingIsAbortedThatAnOlderCoordinatorCouldCommit(t *testing.T) {
-	otherEpoch, otherTopic := openInA, openInA
-	otherEpoch.Epoch, otherTopic.topic = 2, "b"
-	for x, want := range map[suspect]verdict{openInA: askAgain, otherEpoch: unknown, otherTopic: unknown} {
-		got, err := inquireOttla(t.Context(), olderClientAfter(t, "a"), &inquiry{exact: true, suspects: []suspect{x}})
-		if err != nil || got[0] != want {
-			t.Errorf("%+v: %v, %v", x, got, err)
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 // version 2, many transactions share an epoch. So a log that may lack markers cannot tell to which
 // of them its open records belong. The field proves that they belong to no aborted transaction.
 //
-// Its value repeats the time of the record, because releases up to 0.5.0 copy unknown fields into
-// their next records. CompleteCommit lacks the field, because those releases would not pack the id.
+// Its value repeats the time of the record, because the releases up to 0.5.0 have copied unknown fields into
+// their next records, which may still be stored. CompleteCommit lacks the field.
 const neverAbortedTag = 10_025
 
 func (s *state) neverAbortedValue() []byte {

@@ -31,7 +31,7 @@ type Change struct {
 const (
 	magic   = "OTLP"
 	version = 1
-	// staleVersion is that of a point with Stale. Others stay readable for earlier releases.
+	// staleVersion is that of a point with Stale.
 	staleVersion = 2
 	// maxObject limits the memory that a reader takes for a point or a piece.
 	maxObject = 1 << 30

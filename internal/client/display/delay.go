@@ -12,7 +12,7 @@ func Delay(d *health.DelayPartition, mirrored bool) (pending, nextDue, late, sta
 	case mirrored:
 		return "", "", "", "mirrored: the source delivers until the promotion"
 	case d == nil:
-		return "", "", "", "unknown: no leader has answered, or the leader runs release 0.4.0 and you may not describe the cluster"
+		return "", "", "", "unknown: no leader has answered"
 	case d.Loading:
 		return "", "", "", d.State()
 	case d.LateSeconds >= 1:

@@ -91,10 +91,9 @@ func (p *progress) end() int64 {
 	return p.chosen[len(p.chosen)-1] + 1
 }
 
-// Release 0.4.0 takes receivedMark for the id of another topic, and ignores that progress.
 const progressMark, receivedMark = "redrive", "from:"
 
-// lastMark ends the metadata. It is a space, because release 0.4.0 would not read a progress with another word.
+// lastMark ends the metadata.
 const lastMark = " "
 
 // committed has in its metadata the id of the dead-letter topic, and each chosen offset as its distance from the one before.

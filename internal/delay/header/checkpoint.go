@@ -37,7 +37,6 @@ func (c Checkpoint) Covers(order int, rank Rank) bool {
 }
 
 // TargetID is a further header of a checkpoint, with the id of the topic that got the records.
-// Release 0.4.0 would refuse a name that begins with ottla.
 const TargetID = "target-id"
 
 // checkpointLayout begins with its version.

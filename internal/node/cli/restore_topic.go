@@ -46,9 +46,6 @@ type restoredTopic struct {
 	Warnings []string        `json:"warnings"`
 	// Paused is set for a delay topic.
 	Paused bool `json:"delays_paused,omitempty"`
-
-	// startArgs are those of ottla delay start.
-	startArgs string
 }
 
 // topicRestore creates a topic that the cluster fills, and watches it.
@@ -201,7 +198,7 @@ func (t *topicRestore) errExists() error {
 }
 
 func (t *topicRestore) result() restoredTopic {
-	r := restoredTopic{Topic: t.name, SetAside: t.aside, DryRun: t.dryRun, startArgs: t.name}
+	r := restoredTopic{Topic: t.name, SetAside: t.aside, DryRun: t.dryRun}
 	if t.aside == "" {
 		r.Point, r.Time = t.point.Name.String(), t.point.Name.UTC()
 	}
@@ -260,26 +257,13 @@ func (t *topicRestore) create(ctx context.Context, r *restoredTopic) error {
 }
 
 // validate lowers the replication factor only if the cluster has too few brokers, stopped ones included.
-// It drops the former topics if the controller runs a release that does not know them.
 func (t *topicRestore) validate(ctx context.Context, r *restoredTopic, configs map[string]*string) (map[string]string, error) {
 	for {
 		accepted, err := t.createdTopic(t.admin.ValidateCreateTopics(ctx, int32(r.Partitions), int16(r.Replicas), configs, t.name))
-		switch {
-		case r.Replicas > 1 && errors.Is(err, kerr.InvalidReplicationFactor):
-			r.Replicas--
-		case configs[config.FormerTopics] != nil && errors.Is(err, kerr.InvalidConfig) && strings.Contains(err.Error(), config.FormerTopics):
-			delete(configs, config.FormerTopics)
-			r.startArgs += " --restored-from " + t.topic
-			r.Warnings = append(r.Warnings, "The controller runs a release before 0.5.0, so the topic will not know its former id. "+
-				"A redrive takes it for a new topic: it may copy letters again, or not find their records.")
-		case configs[config.RunAs] != nil && errors.Is(err, kerr.InvalidConfig) && strings.Contains(err.Error(), "Unknown topic config name: "+config.RunAs):
-			delete(configs, config.RunAs)
-			r.Warnings = append(r.Warnings, "The controller runs a release before 0.5.0, so the topic will deliver with the broker's rights.")
-		case configs[config.SourceDefaults] != nil && errors.Is(err, kerr.InvalidConfig) && strings.Contains(err.Error(), config.SourceDefaults):
-			delete(configs, config.SourceDefaults) // a release before 0.7.0 stores no origins
-		default:
+		if r.Replicas <= 1 || !errors.Is(err, kerr.InvalidReplicationFactor) {
 			return accepted, err
 		}
+		r.Replicas--
 	}
 }
 
@@ -371,7 +355,7 @@ func (r restoredTopic) write(w io.Writer) {
 	fmt.Fprintln(w, "Groups have no offsets in this topic. The topic's retention also applies to the restored records.")
 	if r.Paused {
 		fmt.Fprintln(w, "It is a delay topic, and is paused. This command resumes it, and skips the records that were delivered since:")
-		fmt.Fprintf(w, "  ottla delay start %s\n", r.startArgs)
+		fmt.Fprintf(w, "  ottla delay start %s\n", r.Topic)
 	}
 	writeWeakened(w, "", r.Stale, r.Warnings)
 }
