@@ -13,19 +13,15 @@ func (r *Reversal) setGroupsBack(ctx context.Context, tails []*tail, out *Revers
 		return nil
 	}
 	result, err := CommandMirror(ctx, r.New, link.Command{Action: link.FirstPositions, Name: r.Name})
-	if err == nil && !r.DryRun {
-		planned := result.Notices
-		if result, err = CommandMirror(ctx, r.Old, link.Command{Action: link.SetBack, Name: r.Name, Positions: result.Positions}); err == nil {
-			result.Notices = slices.Concat(planned, result.Notices)
-		}
-	}
-	switch {
-	case lacksTruncation(err):
-		out.Notices = append(out.Notices, "with Ottla 0.4.0 on one side, groups here stay beyond the inputs of the truncated records, until they follow the other side")
-	case err != nil:
+	if err != nil {
 		return err
-	default:
-		out.Notices = append(out.Notices, result.Notices...)
 	}
+	if out.Notices = append(out.Notices, result.Notices...); r.DryRun {
+		return nil
+	}
+	if result, err = CommandMirror(ctx, r.Old, link.Command{Action: link.SetBack, Name: r.Name, Positions: result.Positions}); err != nil {
+		return err
+	}
+	out.Notices = append(out.Notices, result.Notices...)
 	return nil
 }

@@ -185,9 +185,6 @@ func (r *Reversal) changeSides(ctx context.Context, forward *link.Status, begun 
 		return err
 	}
 	hold := r.hold(ctx, forward, old, exist, out)
-	if err := r.checkRecreation(ctx, forward, hold); err != nil {
-		return err
-	}
 	held, err := CommandMirror(ctx, r.Old, hold)
 	if err != nil {
 		return err
@@ -201,9 +198,6 @@ func (r *Reversal) changeSides(ctx context.Context, forward *link.Status, begun 
 			"To store a login with fewer rights instead, run this command on this cluster afterwards: "+display.ShellLine(create))
 	}
 	if promote.DryRun = r.DryRun; !r.DryRun {
-		if err := r.finishRecreations(ctx, hold); err != nil {
-			return fmt.Errorf("%w. %s", err, stillHeld)
-		}
 		promoted, err := Promote(ctx, r.New, promote, r.Wait, func(obstacles []string) { r.reportWait(r.ofOtherSide(obstacles)) })
 		if err != nil {
 			return fmt.Errorf("%w. %s", err, stillHeld)
@@ -213,7 +207,7 @@ func (r *Reversal) changeSides(ctx context.Context, forward *link.Status, begun 
 			return nil
 		}
 	}
-	return r.cutOff(ctx, forward, hold, r.mustRecreate(ctx), out)
+	return r.cutOff(ctx, forward, hold.Topics, out)
 }
 
 // plan is step 1.

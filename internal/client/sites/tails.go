@@ -26,10 +26,8 @@ import (
 // tail is what a topic of the old side gives up to follow the new one.
 type tail struct {
 	*SavedTopic
-	// replaced means that the topic is deleted: the new side has another one or fewer partitions, or the old one cannot truncate.
+	// replaced means that the topic is deleted: the new side has another one or fewer partitions.
 	replaced bool
-	// own has its settings in the last case.
-	own *client.NewTopics
 	// The others are those of link.Truncation.
 	compacted, anew bool
 	// logStarts and ends are those of the partitions.
@@ -59,18 +57,18 @@ func (t *tail) hasRecords() bool { return t.Offsets > 0 || len(t.starts) > 0 }
 
 func (t *tail) changes() bool { return t.Offsets > 0 || t.replaced || t.anew }
 
-// cutOff plans the step, and takes it unless it is a dry run. With recreate it truncates nothing.
-func (r *Reversal) cutOff(ctx context.Context, forward *link.Status, hold link.Command, recreate bool, out *Reversed) error {
+// cutOff plans the step, and takes it unless it is a dry run.
+func (r *Reversal) cutOff(ctx context.Context, forward *link.Status, topics []string, out *Reversed) error {
 	back, errOld := DescribeMirror(ctx, r.Old, r.Name)
 	exist, errNew := topicIDs(ctx, r.New)
 	if err := cmp.Or(errOld, errNew); err != nil {
 		return err
 	}
-	held := r.heldTopics(forward, cmp.Or(back, new(link.Status)), exist, hold.Topics)
+	held := r.heldTopics(forward, cmp.Or(back, new(link.Status)), exist, topics)
 	var tails []*tail
 	err := r.patiently(ctx, out, func() (result *link.Result, err error) {
 		result = &link.Result{Obstacles: []string{}}
-		tails, err = r.planTails(ctx, held, recreate, result)
+		tails, err = r.planTails(ctx, held, result)
 		return result, err
 	})
 	if err != nil {
@@ -87,10 +85,7 @@ func (r *Reversal) cutOff(ctx context.Context, forward *link.Status, hold link.C
 		out.Obstacles = append(out.Obstacles, stillHeld)
 		return nil
 	}
-	if err := r.giveUp(ctx, tails, hold, out); lacksTruncation(err) && !recreate { // only an attempt shows the controller's release
-		out.Saved = out.Saved[:0]
-		return r.cutOff(ctx, forward, hold, true, out)
-	} else if err != nil {
+	if err := r.giveUp(ctx, tails, out); err != nil {
 		return fmt.Errorf("%w. %s", err, stillHeld)
 	}
 	return nil
@@ -142,7 +137,7 @@ func configOf(all kadm.ResourceConfigs, topic, name string) string {
 }
 
 // planTails returns one for each topic that the old side has. An open transaction is an obstacle.
-func (r *Reversal) planTails(ctx context.Context, held []*link.Topic, recreate bool, result *link.Result) (tails []*tail, _ error) {
+func (r *Reversal) planTails(ctx context.Context, held []*link.Topic, result *link.Result) (tails []*tail, _ error) {
 	meta, err := client.MetadataOf(ctx, r.Old, nil)
 	if err != nil {
 		return nil, err
@@ -169,7 +164,7 @@ func (r *Reversal) planTails(ctx context.Context, held []*link.Topic, recreate b
 	}
 	open, notices := map[string]string{}, map[string]string{}
 	for _, t := range tails {
-		if notice := t.plan(&s, promoted[t.Topic].Promotion, recreate); notice != "" {
+		if notice := t.plan(&s, promoted[t.Topic].Promotion); notice != "" {
 			notices[t.Topic] = notice
 		}
 		for partition, end := range t.ends {
@@ -179,14 +174,11 @@ func (r *Reversal) planTails(ctx context.Context, held []*link.Topic, recreate b
 		}
 	}
 	result.Obstacles, result.Notices = link.Lines("topic", open), link.Lines("topic", notices)
-	if recreate {
-		return r.planRecreations(ctx, tails, &s)
-	}
 	return tails, nil
 }
 
 // plan decides what the topic gives up, and says why if that is all. Otherwise it names different log starts.
-func (t *tail) plan(s *sides, promotion *link.Promotion, recreate bool) (notice string) {
+func (t *tail) plan(s *sides, promotion *link.Promotion) (notice string) {
 	t.logStarts, t.ends = s.starts[t.Topic], s.ends[t.Topic]
 	t.Offsets = t.beyondCuts()
 	written, trimmed, keeps := false, false, false
@@ -213,8 +205,6 @@ func (t *tail) plan(s *sides, promotion *link.Promotion, recreate bool) (notice 
 		return "it has deleted delayed records that may be pending on the other side, so it is copied anew"
 	case written && outdated && compacts(s.newConfigs):
 		t.anew, notice = true, "compaction on the other side may have removed tombstones that it lacks, so it is copied anew"
-	case recreate && t.Offsets > 0:
-		t.replaced, notice = true, "Ottla 0.4.0 cannot truncate it. It is deleted here with its groups' offsets, and copied anew with its settings here"
 	case keeps && configOf(s.configs, t.Topic, config.DelayTarget) == "":
 		notice = "it keeps older records that the other side has deleted. They return when the clients move here"
 	case trimmed:
@@ -237,7 +227,7 @@ func (t *tail) saveOlder(s *sides) {
 }
 
 // giveUp saves all before it cuts off or deletes anything.
-func (r *Reversal) giveUp(ctx context.Context, tails []*tail, hold link.Command, out *Reversed) error {
+func (r *Reversal) giveUp(ctx context.Context, tails []*tail, out *Reversed) error {
 	truncate := link.Command{Action: link.Truncate, Name: r.Name, Truncations: map[string]link.Truncation{}}
 	var replaced []*tail
 	for _, t := range tails {
@@ -260,11 +250,19 @@ func (r *Reversal) giveUp(ctx context.Context, tails []*tail, hold link.Command,
 		return err
 	}
 	for _, t := range replaced {
-		if err := r.replace(ctx, t, hold); err != nil {
+		if err := deleteTopic(ctx, r.Old, t.Topic); err != nil { // the mirror creates it again
 			return fmt.Errorf("topic %s: %w", t.Topic, err)
 		}
 	}
 	return nil
+}
+
+func deleteTopic(ctx context.Context, cl *kgo.Client, topic string) error {
+	problems, err := client.DeleteTopics(ctx, cl, []string{topic}, false)
+	if p := problems[topic]; p != nil {
+		return fmt.Errorf("%s is not deleted: %s", topic, p)
+	}
+	return err
 }
 
 // truncatedAtOnce is the number of partitions in one command, unless a topic has more.

@@ -66,7 +66,6 @@ func TestWhatTheOldSideGivesUp(t *testing.T) {
 		aborted                []link.Transaction
 		sourceID               string
 		hoursAgo               int
-		recreate               bool
 		wantEnds, saved, tells string
 	}{
 		"no tail":                 {old: logs{{0, 4}}, new: logs{{0, 9}}, wantEnds: "[4]"},
@@ -90,9 +89,6 @@ func TestWhatTheOldSideGivesUp(t *testing.T) {
 
 		"delivered here":  {old: logs{{2, 5}, {0, 0}}, new: logs{{1, 9}, {0, 0}}, configs: delay, wantEnds: "[0 0]", saved: "4", tells: "may be pending"},
 		"delivered there": {old: logs{{0, 4}}, new: logs{{2, 9}}, configs: delay, wantEnds: "[4]"},
-
-		"0.4.0 without a tail": {old: logs{{0, 4}}, new: logs{{0, 9}}, recreate: true, wantEnds: "[4]"},
-		"0.4.0 with a tail":    {old: logs{{0, 5}}, new: logs{{2, 9}}, recreate: true, wantEnds: deleted, saved: "0 1 4", tells: "cannot truncate"},
 	} {
 		s := &sides{configs: c.configs, newConfigs: c.newConfigs}
 		if c.newConfigs == nil {
@@ -105,7 +101,7 @@ func TestWhatTheOldSideGivesUp(t *testing.T) {
 			promotion = nil
 		}
 		tail := newTail(new(described(len(c.old))), &link.Topic{SourceID: cmp.Or(c.sourceID, client.FormatID(topicID)), Cuts: []link.Cut{{Offset: 4, Aborted: c.aborted}}})
-		notice := tail.plan(s, promotion, c.recreate)
+		notice := tail.plan(s, promotion)
 		ends := fmt.Sprint(tail.truncation().Ends())
 		if tail.replaced {
 			ends = deleted
@@ -169,13 +165,5 @@ func TestCutFallsToTheFirstDifference(t *testing.T) {
 		if got := c.tail.cuts[0].Offset; got != c.want {
 			t.Errorf("%s: the cut is at %d, want %d", name, got, c.want)
 		}
-	}
-}
-
-func TestRecreatedTopicGetsItsSettingsButNoState(t *testing.T) {
-	all := configsOf("segment.ms", "1", "retention.ms", "-1", config.MirrorName, "m", config.MirrorState, "held", config.FormerTopics, "x", "leader.replication.throttled.replicas", "*")
-	all[0].Configs[0].Source = kmsg.ConfigSourceStaticBrokerConfig
-	if got := fmt.Sprint(lastingConfigs(all, "t")); got != "map[retention.ms:-1]" {
-		t.Errorf("it gets %s", got)
 	}
 }
