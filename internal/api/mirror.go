@@ -22,7 +22,7 @@ func (h *Handler) mirrorCommand(ctx context.Context, r *Request, text []byte) *l
 	}
 	result, err := h.MirrorCommand(ctx, &command)
 	if err != nil {
-		return link.Failure(err)
+		return &link.Result{Error: err.Error()}
 	}
 	return result
 }

@@ -5,18 +5,8 @@ import (
 	"ottla/internal/protocol"
 )
 
-// MirrorVersionTruncation is the version of FeatureMirror from which a broker knows metadata.Truncation.
+// MirrorVersionTruncation is the version of FeatureMirror that brokers register. Release 0.8.0 takes a broker without it for one that cannot truncate.
 const MirrorVersionTruncation = 1
-
-// KnowsTruncation tells whether the replicas of a broker follow a metadata.Truncation.
-func KnowsTruncation(b *metadata.Broker) bool {
-	for _, f := range b.Features {
-		if f.Name == FeatureMirror {
-			return f.MaxSupportedVersion >= MirrorVersionTruncation
-		}
-	}
-	return false
-}
 
 // MirrorTruncation asks for a metadata.Truncation.
 type MirrorTruncation struct {

@@ -60,13 +60,10 @@ func (s *Service) do(ctx context.Context, c *link.Command, r *link.Result) error
 	if c.Action == link.Create || c.Action == link.Check || c.Action == link.Hold {
 		return s.create(ctx, c, r)
 	}
-	if c.Action == link.Truncate && c.DryRun { // the plan of a reversal asks before the mirror exists
-		return view{img: s.host.Image()}.checkRelease()
-	}
 	m, command := s.mirror(c.Name), commands[c.Action]
 	switch {
 	case command == nil:
-		return link.ReleaseError(fmt.Sprintf("broker %d does not know the command %.40q: use the same release for both", s.host.NodeID, c.Action))
+		return fmt.Errorf("broker %d does not know the command %.40q: use the same release for both", s.host.NodeID, c.Action)
 	case m == nil:
 		return errNoMirror
 	}

@@ -91,7 +91,7 @@ func (m *mirror) chosenCut(ctx context.Context, v view) (*link.ConsistentCut, er
 	case len(busy) > 0:
 		return nil, fmt.Errorf("topic %s is %s: see 'ottla mirror status %s'", busy[0], v.phase(busy[0]), v.name)
 	}
-	if err := v.checkRelease(); err != nil {
+	if err := v.checkBrokers(); err != nil {
 		return nil, err
 	}
 	return m.readCut(ctx, v)

@@ -332,7 +332,7 @@ func (s *syncer) followCut(groups *sourceGroups, read moment) {
 
 // checkOffer is for a new mirror. A cut that only fails now is no obstacle.
 func checkOffer(ctx context.Context, v view, src *source) error {
-	if err := v.checkRelease(); err != nil {
+	if err := v.checkBrokers(); err != nil {
 		return fmt.Errorf("consistent cuts cannot be kept here: %w", err)
 	}
 	if _, err := src.askForCut(ctx, &v.Settings); errors.Is(err, errNoOffer) {

@@ -180,7 +180,7 @@ func (c *cutting) findLeaders(topics []*metadata.Topic) error {
 		}
 	}
 	c.brokers = slices.Sorted(maps.Keys(leaders))
-	return view{img: c.img}.checkRelease()
+	return view{img: c.img}.checkBrokers()
 }
 
 // checkUnchanged also refuses new topics and partitions, which a transaction in the cut may have written.

@@ -19,15 +19,13 @@ import (
 // truncationPoll is the pause between two looks at the leaders of truncated partitions.
 const truncationPoll = 20 * time.Millisecond
 
-const errEarlierController = link.ReleaseError("the controller runs an earlier release, which cannot truncate a log: upgrade it first")
-
 // truncate gives up the ends of topics that are held or paused at a cut, which the command's sender has saved.
 //
 //  1. Each partition with more gets a metadata.Truncation, which its replicas follow.
 //  2. It waits for the leaders.
 //  3. Groups that have passed the cuts are set back, or they would skip the records that come there.
 func (m *mirror) truncate(ctx context.Context, v view, c *link.Command, r *link.Result) error {
-	if err := cmp.Or(v.checkRelease(), v.checkStopped(c.Truncations)); err != nil {
+	if err := cmp.Or(v.checkBrokers(), v.checkStopped(c.Truncations)); err != nil || c.DryRun {
 		return err
 	}
 	err := m.truncateLogs(ctx, v, c.Truncations)
@@ -46,12 +44,11 @@ func (v view) checkStopped(all map[string]link.Truncation) error {
 	return nil
 }
 
-// checkRelease refuses brokers that know neither truncations nor consistent cuts.
-func (v view) checkRelease() error {
-	brokers := slices.Collect(v.img.Brokers())
-	for _, b := range brokers {
-		if len(brokers) > 1 && !controller.KnowsTruncation(b) {
-			return link.ReleaseError(fmt.Sprintf("broker %d runs Ottla 0.4.0 or earlier, or Apache Kafka: upgrade it first", b.ID))
+// checkBrokers refuses those of Apache Kafka, which know neither truncations nor consistent cuts.
+func (v view) checkBrokers() error {
+	for b := range v.img.Brokers() {
+		if !v.knowsMirrors(b) {
+			return fmt.Errorf("broker %d runs Apache Kafka: replace it with Ottla or unregister it first", b.ID)
 		}
 	}
 	return nil
@@ -76,9 +73,6 @@ func (m *mirror) truncateLogs(ctx context.Context, v view, all map[string]link.T
 		next, err := m.load()
 		if err != nil {
 			return err
-		}
-		if len(change.Topics) > 0 && !next.hasTruncated(v, change.Topics[0]) {
-			return errEarlierController
 		}
 		v = next
 	}
@@ -110,12 +104,6 @@ func planTruncations(v view, status *link.Status, all map[string]link.Truncation
 		c.Topics = append(c.Topics, step)
 	}
 	return c, waiting
-}
-
-// hasTruncated tells whether a step was taken since another view.
-func (v view) hasTruncated(before view, step controller.MirrorTopic) bool {
-	partition := step.Truncate[0].Partition
-	return v.img.Truncation(step.ID, partition) != before.img.Truncation(step.ID, partition)
 }
 
 func (v view) rewindTargets(all map[string]link.Truncation) map[string]map[int32]coordinator.RewindTarget {

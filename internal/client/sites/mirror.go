@@ -125,8 +125,8 @@ func commandMirrorAt(ctx context.Context, cl *kgo.Client, broker int32, c link.C
 	} else if err := json.Unmarshal(text, &r); err != nil {
 		return nil, err
 	}
-	if err := r.Err(); err != nil {
-		return nil, err
+	if r.Error != "" {
+		return nil, errors.New(r.Error)
 	}
 	r.Topics, r.Obstacles, r.Notices = client.List(r.Topics), client.List(r.Obstacles), client.List(r.Notices)
 	return &r, nil

@@ -83,9 +83,8 @@ const (
 
 // Result is the answer to a Command.
 type Result struct {
-	// Error is why the command failed as a whole. EarlierRelease is set for a ReleaseError.
-	Error          string `json:"error,omitempty"`
-	EarlierRelease bool   `json:"earlier_release,omitempty"`
+	// Error is why the command failed as a whole.
+	Error string `json:"error,omitempty"`
 	// Topics are those that the command changes, or would change.
 	Topics     []string `json:"topics"`
 	Partitions int      `json:"partitions"`
