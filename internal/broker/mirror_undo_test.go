@@ -160,26 +160,14 @@ func TestReversalWaitsWhileADelayTargetGrowsInASourceWithoutFacts(t *testing.T) 
 		a.at("").mustCreate("later", 1, config.DelayTarget, "t")
 		a.settle()
 		synctest.Wait()
-		a.nodes[11].handler.Activity = nil // as a release before 0.7.0
+		a.nodes[11].handler.Activity = nil // as Apache Kafka
 		b.follow(a.addrs()...)
 		b.awaitCurrent()
 		b.promote(mirrors.Command{Action: mirrors.Failover})
 		b.write("t", "only a test")
-		a.delay("due", 1000)
-		a.awaitValues("t", "due")
-		elapse(time.Minute)
+		elapse(time.Minute) // the mirror has seen the ends before they grow
+		a.delay("waiting", 600_000)
 		a.write("t", "old site")
-		b.await("an obstacle to the reversal", func() bool { return strings.Contains(advice.ReversalObstacle(b.status()), "producers of t") })
-		if step := advice.Next(b.status()); step.Code != advice.Wait || !strings.Contains(step.Why+step.Do, config.DelayPaused) {
-			t.Errorf("the step is %+v", step)
-		}
-		elapse(time.Minute)
-		if step := advice.Next(b.status()); step.Code != advice.Reverse { // deliveries are no reason for an undo
-			t.Errorf("the step is %+v after the last record", step)
-		}
-		a.set("later", config.DelayPaused, "true")
-		elapse(10 * time.Second)
-		a.write("t", "old site", "again")
-		b.await("the advice of an undo", func() bool { return advice.Next(b.status()).Code == advice.Undo })
+		b.await("an obstacle to the reversal", func() bool { return strings.Contains(advice.ReversalObstacle(b.status()), "producers of later, t") })
 	})
 }

@@ -133,8 +133,6 @@ type growth map[string]topicGrowth
 type topicGrowth struct {
 	offsets, gained int64
 	since, grewAt   time.Duration
-	// doubtful is the part of gained that may be deliveries, which must not lead to the advice of an undo.
-	doubtful int64
 }
 
 // observe takes the next reading, and forgets the topics that it lacks.

@@ -105,7 +105,7 @@ func (w *watcher) countOffsets(v view, logs *sourceLogs, site *link.Site) (copie
 
 // findProducers compares with the last round. For a topic that it has not watched yet, it asks for a record from after the promotion.
 func (w *watcher) findProducers(ctx context.Context, v view, src *source, logs *sourceLogs, copied, left map[string]int64, sites *link.Sites) error {
-	delayed, err := w.withoutDeliveries(ctx, v, src, logs, left)
+	hasProducer, err := w.withoutDeliveries(ctx, v, src, logs, left)
 	if err != nil {
 		return err
 	}
@@ -126,14 +126,9 @@ func (w *watcher) findProducers(ctx context.Context, v view, src *source, logs *
 	for name, gained := range written {
 		w.left[name] = topicGrowth{offsets: left[name], gained: min(gained, left[name]), since: now, grewAt: now}
 	}
-	sites.Source.Producers = w.producers(now, delayed.hasProducer)
-	sites.Source.Unknown = delayed.doubt(sites.Source.Producers)
-	for name, t := range w.left {
-		if slices.Contains(delayed.unknown, name) {
-			t.doubtful = t.gained
-			w.left[name] = t
-		}
-		sites.Source.Written += t.gained - t.doubtful
+	sites.Source.Producers = w.producers(now, hasProducer)
+	for _, t := range w.left {
+		sites.Source.Written += t.gained
 	}
 	sites.Outdated = w.left.tooNew(now)
 	return nil
