@@ -44,8 +44,7 @@ type MirrorChange struct {
 	Notes  map[string]string `json:",omitempty"`
 	Delete bool              `json:",omitempty"`
 	Topics []MirrorTopic     `json:",omitempty"`
-	// A controller of release 0.4.0 ignores Values, together with their notes.
-	Values []MirrorValues `json:",omitempty"`
+	Values []MirrorValues    `json:",omitempty"`
 	// The ACLs change together with the notes, or nothing does.
 	CreateACLs, DeleteACLs []acl.Binding `json:",omitempty"`
 	// SourceID is for CopiedACLID.
@@ -65,7 +64,7 @@ type MirrorTopic struct {
 	// Configs and Notes are set; an empty note and a nil config are deleted.
 	Configs map[string]*string `json:",omitempty"`
 	Notes   map[string]string  `json:",omitempty"`
-	// RunAs is set unless it is nil. It is not among Configs, where release 0.4.0 would refuse it.
+	// RunAs is set unless it is nil. It is stored beside the configs.
 	RunAs *string `json:",omitempty"`
 	// SourceDefaults are the configs that get metadata.OriginSourceDefault.
 	SourceDefaults []string `json:",omitempty"`
@@ -157,7 +156,7 @@ func deleteMirror(v *view, mirror string) (records []metadata.Message, offset in
 func checkKnowMirrors(v *view) error {
 	for b := range v.img.Brokers() {
 		if b.ID != v.nodeID && !KnowsMirrors(b) {
-			return invalidConfig("Broker %d runs Apache Kafka or an earlier release, which would let clients write mirrored topics. Upgrade or unregister it first.", b.ID)
+			return invalidConfig("Broker %d runs Apache Kafka, which would let clients write mirrored topics. Replace it with Ottla or unregister it first.", b.ID)
 		}
 	}
 	return nil

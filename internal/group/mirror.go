@@ -28,7 +28,7 @@ type MirroredTopic struct {
 	// SinceMs is when the mirror took the topic. What clients have committed here before is replaced.
 	SinceMs    int64
 	Partitions []MirroredOffset
-	// Bounds limit those offsets, and those that the other partitions have. Release 0.4.0 neither sends nor reads them.
+	// Bounds limit those offsets, and those that the other partitions have.
 	Bounds map[int32]coordinator.Bounds `json:",omitempty"`
 }
 

@@ -123,7 +123,7 @@ func (m *mirror) resume(ctx context.Context, v view, c *link.Command, r *link.Re
 	case len(c.Topics) == 0 && c.AcceptLoss:
 		return errors.New("name the topics whose loss you accept")
 	case len(c.Topics) == 0 && v.Promoted && len(r.Topics) == 0:
-		return errors.New("all topics are promoted, or are being promoted. To undo that, you need the command of Ottla 0.6.0 or later, and Describe on the cluster")
+		return errors.New("all topics are promoted, or are being promoted. To undo that, you need Describe on the cluster")
 	case len(c.Topics) == 0:
 		whole.Paused, whole.Promoted, whole.CutMs, whole.OpenedCutMs = false, false, 0, 0
 	}

@@ -227,7 +227,7 @@ func (s *source) askForCut(ctx context.Context, of *link.Settings) (*link.Consis
 
 var (
 	errNoOffer       = errors.New("the source offers no consistent cut")
-	errForeignSource = fmt.Errorf("%w: that needs Ottla after 0.4.0 there. Leave out --consistent for any other source", errNoOffer)
+	errForeignSource = fmt.Errorf("%w: that needs Ottla there. Leave out --consistent for any other source", errNoOffer)
 )
 
 // keepArrived stores the newest cut that is whole.

@@ -29,7 +29,7 @@ const (
 	topicNotes   = "topic/"
 	groupNotes   = metadata.GroupNotes
 
-	// Release 0.4.0 leaves these alone. It would drop link.Settings.Quotas from settingsNote, so quotasNote has that.
+	// quotasNote has link.Settings.Quotas, which release 0.4.0 may have dropped from settingsNote.
 	quotasNote        = "copies-quotas"
 	differencesNote   = "differences"
 	deletedGroupNotes = "deleted-group/"

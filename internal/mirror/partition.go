@@ -252,7 +252,7 @@ func (p *partition) judge(now time.Duration) (answers, blocked bool) {
 }
 
 func (p *partition) describeLog(v view, d *link.Partition) {
-	d.Stable = new(p.Partition.LastStableOffset())
+	d.Stable = p.Partition.LastStableOffset()
 	for _, open := range p.Partition.OpenTransactions() {
 		d.Open = append(d.Open, link.Transaction{ProducerID: open.ProducerID, FirstOffset: open.TxnFirstOffset})
 	}

@@ -107,7 +107,7 @@ const (
 	paused
 )
 
-// retentionPause asks the brokers, or else the first of some topics. Those of release 0.4.0 do not tell.
+// retentionPause asks the brokers, or else the first of some topics. Those of Apache Kafka do not tell.
 func (s *source) retentionPause(ctx context.Context, topics ...string) pauseState {
 	state, sv := s.pauseOfBrokers(ctx), &survey{problems: map[string]string{}}
 	if state != maybePaused || len(topics) == 0 || sv.describe(ctx, s, topics[:1]) != nil {

@@ -29,7 +29,7 @@ const (
 	maxResponse = 256 << 20
 )
 
-// source is a client of the other cluster. It is franz-go's, which knows the versions of old releases.
+// source is a client of the other cluster. It is franz-go's, which knows the versions of old Kafka releases.
 type source struct {
 	*kgo.Client
 	// id is that of the cluster. It is empty before the mirror is created.

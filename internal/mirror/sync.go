@@ -78,7 +78,7 @@ func (m *mirror) runSync(ctx context.Context) {
 
 func (s *syncer) round(ctx context.Context, v view) error {
 	s.Problems, s.Notices, s.Committing = nil, link.Lines("topic", keptConfigs(v, v.in(readOnly...))), nil
-	defer func() { s.Problems = append(s.Problems, otherReleases(v)...) }()
+	defer func() { s.Problems = append(s.Problems, kafkaBrokers(v)...) }()
 	s.trims = nil // a pause, and a source that does not answer, have their own findings
 	if v.Paused {
 		return nil
@@ -102,11 +102,11 @@ func (s *syncer) round(ctx context.Context, v view) error {
 	return nil
 }
 
-// otherReleases names the brokers that have joined since the mirror was created, and do not know it.
-func otherReleases(v view) (problems []string) {
+// kafkaBrokers names those that have joined since the mirror was created.
+func kafkaBrokers(v view) (problems []string) {
 	for b := range v.img.Brokers() {
 		if !v.knowsMirrors(b) && len(v.in(readOnly...)) > 0 {
-			problems = append(problems, fmt.Sprintf("broker %d runs Apache Kafka or an earlier release. It copies nothing, and lets clients write mirrored topics: upgrade it", b.ID))
+			problems = append(problems, fmt.Sprintf("broker %d runs Apache Kafka. It copies nothing, and lets clients write mirrored topics: replace it with Ottla", b.ID))
 		}
 	}
 	return problems

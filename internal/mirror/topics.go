@@ -147,7 +147,7 @@ func (s *Service) compareTopic(v view, sv *survey, name string) error {
 	}
 	before, overrides, formerBefore := n.Configs, v.Configs, n.Former
 	if effective, asked := sv.effective[name]; asked || here == nil {
-		n.Former = cmp.Or(effective[config.FormerTopics], n.Former) // a broker of release 0.4.0 does not tell it
+		n.Former = effective[config.FormerTopics]
 		var notices []string
 		var err error
 		if n.Configs, notices, err = toFollow(effective); err != nil {

@@ -35,7 +35,7 @@ func (u *unchanged) skips(there, here int64) bool {
 
 func (u *unchanged) comparesAll() bool { return u.rounds%quietRounds == 0 }
 
-// metadataOffset returns 0 unless the source is Ottla 0.7.0 or later.
+// metadataOffset returns 0 for a source that is not Ottla.
 func (s *source) metadataOffset(ctx context.Context) (offset int64, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -129,7 +129,7 @@ func (n *need) lacks(t *link.Topic, partition int, waited time.Duration) lack {
 	switch p, end := &t.Partitions[partition], n.ends[partition]; {
 	case p.Diverged || p.Leader < 0 || t.State == config.Mirroring && !p.Matches:
 		return lack{"it is not being copied", p.Blocked}
-	case p.StableEnd() >= end:
+	case p.Stable >= end:
 		return lack{}
 	case t.State != config.Mirroring:
 		return lack{"it is " + string(t.State), true}
@@ -137,7 +137,7 @@ func (n *need) lacks(t *link.Topic, partition int, waited time.Duration) lack {
 		return lack{fmt.Sprintf("it lacks offsets that the source had then (%d in all)", end-p.End), p.Blocked}
 	default:
 		hangs := waited > longestTransaction && p.LagSeconds < patience.Seconds()
-		return lack{fmt.Sprintf("it has a transaction open at offset %d. If that stays, see 'ottla txn hanging' with the source's address", p.StableEnd()), hangs || p.Blocked}
+		return lack{fmt.Sprintf("it has a transaction open at offset %d. If that stays, see 'ottla txn hanging' with the source's address", p.Stable), hangs || p.Blocked}
 	}
 }
 

@@ -29,7 +29,7 @@ func TestGroupsOfALaggingMirrorAdvance(t *testing.T) {
 			s := newSnapshot(nil, moment{elapsed: time.Duration(round) * syncInterval}, needing(round))
 			s.bytes = bytes
 			q.add(s)
-			q.advance(statusWith(link.Partition{Matches: true, End: max(0, round-lag)}))
+			q.advance(statusWith(link.Partition{Matches: true, End: max(0, round-lag), Stable: max(0, round-lag)}))
 			if n := len(q.waiting); n > maxWaiting || bytes > 0 && n > minWaiting {
 				t.Fatalf("%d snapshots of %d bytes wait", n, bytes)
 			}
@@ -47,18 +47,16 @@ func TestGroupsOfALaggingMirrorAdvance(t *testing.T) {
 }
 
 func TestWhatHoldsGroupsBack(t *testing.T) {
-	open := []link.Transaction{{FirstOffset: 4}}
 	for name, c := range map[string]struct {
 		p           link.Partition
 		waited      time.Duration
 		held, stuck bool
 	}{
-		"all is here":           {p: link.Partition{Matches: true, End: 5}},
-		"a later transaction":   {p: link.Partition{Matches: true, End: 9, Stable: new(int64(5))}},
-		"a lag":                 {p: link.Partition{Matches: true, End: 4}, waited: time.Hour, held: true},
-		"no marker":             {p: link.Partition{Matches: true, End: 9, Stable: new(int64(4))}, held: true},
-		"no marker in 0.4.0":    {p: link.Partition{Matches: true, End: 9, Open: open}, held: true},
-		"a hanging transaction": {p: link.Partition{Matches: true, End: 9, Open: open}, waited: time.Hour, held: true, stuck: true},
+		"all is here":           {p: link.Partition{Matches: true, End: 5, Stable: 5}},
+		"a later transaction":   {p: link.Partition{Matches: true, End: 9, Stable: 5}},
+		"a lag":                 {p: link.Partition{Matches: true, End: 4, Stable: 4}, waited: time.Hour, held: true},
+		"no marker":             {p: link.Partition{Matches: true, End: 9, Stable: 4}, held: true},
+		"a hanging transaction": {p: link.Partition{Matches: true, End: 9, Stable: 4}, waited: time.Hour, held: true, stuck: true},
 		"another log":           {p: link.Partition{End: 9, Blocked: true}, held: true, stuck: true},
 	} {
 		if l := newSnapshot(nil, moment{}, needing(5)).lacks(statusWith(c.p), c.waited); (l.text != "") != c.held || l.stuck != c.stuck {
@@ -70,7 +68,7 @@ func TestWhatHoldsGroupsBack(t *testing.T) {
 func TestSnapshotEndsWithItsTopic(t *testing.T) {
 	q := snapshots{usable: newSnapshot(nil, moment{}, needing(1))}
 	q.add(newSnapshot(nil, moment{}, needing(2)))
-	status := statusWith(link.Partition{Matches: true, End: 5})
+	status := statusWith(link.Partition{Matches: true, End: 5, Stable: 5})
 	status.Topics[0].ID = "copied anew"
 	q.advance(status)
 	if q.usable != nil || len(q.waiting) > 0 {

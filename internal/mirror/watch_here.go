@@ -57,7 +57,7 @@ func (m *mirror) useHere(ctx context.Context, v view) link.Site {
 	site, missing := link.Site{Own: map[string]int64{}, Saved: map[string]int64{}}, v.count(v.in(link.Promoted))
 	for _, a := range answers {
 		if a.err != nil {
-			site.Unknown = fmt.Sprintf("broker %d does not answer, is loading its groups, or runs a release before 0.6.0", a.broker)
+			site.Unknown = fmt.Sprintf("broker %d does not answer, is loading its groups, or runs Apache Kafka", a.broker)
 		}
 		addCounts(site.Own, a.use.Value.Own)
 		addCounts(site.Saved, a.use.Value.Saved)

@@ -22,7 +22,7 @@ import (
 )
 
 // ErrNoMirrors means that the cluster does not know mirrors.
-var ErrNoMirrors = errors.New("the cluster has no mirrors: they need this release of Ottla on the side that receives the records")
+var ErrNoMirrors = errors.New("the cluster has no mirrors: they need Ottla on the side that receives the records")
 
 // mirrorsTimeout is how long DescribeMirrors waits for its first answer.
 const mirrorsTimeout = 30 * time.Second
@@ -121,7 +121,7 @@ func commandMirrorAt(ctx context.Context, cl *kgo.Client, broker int32, c link.C
 	}
 	var r link.Result
 	if text, found := protocol.Tag(&resp.UnknownTags, protocol.MirrorTag); !found {
-		return nil, fmt.Errorf("broker %d did not accept the command. You need the right to alter the cluster, and the broker must run this release of Ottla", broker)
+		return nil, fmt.Errorf("broker %d did not accept the command. You need the right to alter the cluster, and the broker must run Ottla", broker)
 	} else if err := json.Unmarshal(text, &r); err != nil {
 		return nil, err
 	}

@@ -151,7 +151,7 @@ func (r *Reversal) mirrors(ctx context.Context) (back, forward *link.Status, _ e
 			mirrors[i], err = DescribeMirror(ctx, side, r.Name)
 		}
 		if errors.Is(err, ErrNoMirrors) {
-			return nil, nil, errors.New("a mirror can be reversed only between two clusters of this release of Ottla; 'ottla copy' works with any, without the offsets")
+			return nil, nil, errors.New("a mirror can be reversed only between two clusters of Ottla; 'ottla copy' works with any, without the offsets")
 		} else if err != nil {
 			return nil, nil, err
 		}

@@ -50,9 +50,6 @@ func MirrorWarnings(ctx context.Context, cl *kgo.Client, c link.Command) (all cl
 
 func promotionWarnings(plan *link.Result, err error) (all client.Warnings) {
 	w := client.Warning{Code: client.OffsetsOutdated}
-	if err == nil && plan.OutdatedGroups == nil && len(plan.Notices) > 0 {
-		err = errors.New("a broker of Ottla 0.4.0 names them only in its notices")
-	}
 	if err != nil {
 		return client.Warnings{w.CannotTell(err, "which groups will repeat or skip records")}
 	}

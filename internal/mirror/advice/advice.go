@@ -79,7 +79,7 @@ type state struct {
 // Next returns the one next step. The status must have the answers of all brokers.
 func Next(status *link.Status) Step {
 	if status.Sites() == nil {
-		return wait("No broker here has compared the two sites yet. If that lasts, see 'ottla cluster health'; all brokers here need Ottla 0.6.0 or later.")
+		return wait("No broker here has compared the two sites yet. If that lasts, see 'ottla cluster health'.")
 	}
 	s := state{status, status.Sync.Sites}
 	switch opening := s.in(config.Promoting, config.FailingOver, config.Ending); {

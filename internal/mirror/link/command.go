@@ -92,7 +92,7 @@ type Result struct {
 	// Obstacles have kept the command from acting. Notices have not.
 	Obstacles []string `json:"obstacles"`
 	Notices   []string `json:"notices"`
-	// OutdatedGroups says of each group why it may repeat or skip records after Promote. Release 0.4.0 leaves it nil.
+	// OutdatedGroups says of each group why it may repeat or skip records after Promote. Only other actions leave it nil.
 	OutdatedGroups map[string]string `json:"outdated_groups,omitzero"`
 	// Done tells whether the command has acted.
 	Done bool `json:"done"`

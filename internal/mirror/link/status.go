@@ -34,7 +34,7 @@ type Sync struct {
 	CutAgeSeconds float64    `json:"consistent_cut_age_seconds,omitempty"`
 	// CutHeldBy is why no newer cut had arrived when the source last answered.
 	CutHeldBy string `json:"consistent_cut_held_by,omitempty"`
-	// Sites is nil until the broker has asked both. Watches is false for the releases before 0.6.0, which never do.
+	// Sites is nil until the broker has asked both. Watches is false if no coordinator has answered, so that none will ask.
 	Sites   *Sites `json:"sites,omitempty"`
 	Watches bool   `json:"watches_sites,omitempty"`
 	// Problems need an operator. Notices name what differs from the source on purpose.
@@ -127,8 +127,8 @@ type Partition struct {
 	Stop Stop `json:"stop,omitempty"`
 
 	Open []Transaction `json:"open_transactions,omitempty"`
-	// Stable is the last stable offset here. A leader of release 0.4.0 leaves it nil.
-	Stable *int64 `json:"stable_offset,omitempty"`
+	// Stable is the last stable offset here.
+	Stable int64 `json:"stable_offset"`
 	// Gaps is set for a mirror with consistent cuts.
 	Gaps []Gap `json:"gaps,omitempty"`
 	// Settled tells that a promotion has stopped the copying, and that all of the log is committed.
@@ -139,18 +139,6 @@ type Partition struct {
 
 // Lag is the number of offsets that are known to be missing.
 func (p *Partition) Lag() int64 { return max(0, p.SourceEnd-p.End) }
-
-// StableEnd is the offset below which no transaction is open.
-func (p *Partition) StableEnd() int64 {
-	if p.Stable != nil {
-		return *p.Stable
-	}
-	end := p.End
-	for _, open := range p.Open {
-		end = min(end, open.FirstOffset)
-	}
-	return end
-}
 
 // Lag sums the lag of the partitions, and returns the longest in seconds.
 func (t *Topic) Lag() (records int64, seconds float64) {
