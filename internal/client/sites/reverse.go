@@ -225,25 +225,22 @@ func (r *Reversal) plan(ctx context.Context, forward *link.Status, begun bool, p
 	// A promotion knows only the groups that have committed, so the others must be looked for when it sees no obstacle.
 	mayHaveClients := opened || len(result.Obstacles) == 0 && !r.ActiveGroups
 	if err == nil && mayHaveClients && !begun && !r.ActiveClients {
-		err = r.checkClients(ctx, opened, result)
+		err = r.checkClients(ctx, result)
 	}
 	return result, err
 }
 
 // checkClients keeps the old side writable while it has the clients.
-func (r *Reversal) checkClients(ctx context.Context, opened bool, result *link.Result) error {
+func (r *Reversal) checkClients(ctx context.Context, result *link.Result) error {
 	status, err := seeClients(ctx, r.New, r.Name)
 	if err != nil {
 		return err
 	}
-	seen := status.Sites()
-	if seen != nil && !status.Promoted {
+	if seen := status.Sites(); seen != nil && !status.Promoted {
 		seen.Source.Consumers = r.consumersToAwait(ctx, status)
 	}
 	if why := advice.ReversalObstacle(status); why != "" {
 		result.Obstacles = append(result.Obstacles, why+clientsRemedy)
-	} else if seen == nil && opened {
-		result.Notices = append(result.Notices, "the other side does not report which site has the clients, which needs release 0.6.0 or later")
 	}
 	return nil
 }

@@ -178,6 +178,16 @@ func TestReversalObstacleBeforeAllTopicsArePromoted(t *testing.T) {
 	}
 }
 
+func TestReversalOfPromotedTopicsWaitsUntilTheSitesAreCompared(t *testing.T) {
+	for names, stops := range map[string]bool{"failed-over": true, "topic-promoted": true, "": false} {
+		status := stateOf(t, names).Status
+		status.Sync.Sites = nil
+		if why := ReversalObstacle(status); (why != "") != stops {
+			t.Errorf("%q: %q", names, why)
+		}
+	}
+}
+
 func TestRepairNamesTheProblemThatHoldsUpTheOtherSteps(t *testing.T) {
 	s := stateOf(t, "diverged")
 	s.Topics[1].Partitions = []link.Partition{{Problem: "it has reached its quota", Blocked: true}}

@@ -17,19 +17,19 @@ func stillUsed(site *link.Site, harm string) string {
 // ReversalObstacle says why the source of a mirror must stay writable, or is empty.
 // Producers count only for promoted topics, because the promotion of the others waits for them.
 func ReversalObstacle(status *link.Status) string {
-	if status.Sites() == nil {
+	const harm = "a reversal makes it read-only"
+	s := state{status, status.Sites()}
+	promoted := s.in(link.Promoted)
+	if (s.sites == nil || s.sites.Outdated) && (s.Promoted || len(promoted) > 0) {
+		return "the other side has not seen yet which site has the clients"
+	} else if s.sites == nil {
 		return ""
 	}
-	const harm = "a reversal makes it read-only"
-	s := state{status, status.Sync.Sites}
 	here, source := &s.sites.Here, &s.sites.Source
-	promoted := s.in(link.Promoted)
 	if !s.Promoted {
 		source = source.Only(promoted)
 	}
 	switch {
-	case s.sites.Outdated && (s.Promoted || len(promoted) > 0):
-		return "the other side has not seen yet which site has the clients"
 	case needsSite(source, here, len(source.Own) > 0):
 		return stillUsed(source, harm)
 	case !s.Promoted:
