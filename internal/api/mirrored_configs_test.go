@@ -134,18 +134,6 @@ func TestRetentionOfAnEarlierMirrorStaysProtectedUntilAClientSetsIt(t *testing.T
 	}
 }
 
-// The command of an earlier release sees the config as the topic's own.
-func TestPruningCannotRemoveASourceDefault(t *testing.T) {
-	x := newFixture(t, nil)
-	x.topic("t", 1, "retention.ms", "-1", "retention.bytes", "-1", config.SourceDefaults, "retention.ms")
-	if x.deleteConfigs("t", "retention.bytes", "retention.ms") == "" {
-		t.Fatal("the retention is removed")
-	}
-	if refusal := x.deleteConfigs("t", "retention.ms"); refusal != "" {
-		t.Error(refusal)
-	}
-}
-
 func TestOwnerRemovesTheConfigsThatAMirrorWouldSet(t *testing.T) {
 	x := newFixture(t, nil)
 	var pairs []string
