@@ -202,23 +202,6 @@ func (p *aclPlan) adopt() {
 	}
 }
 
-// inherit sorts the ACLs of release 0.4.0, which has noted both kinds as its own. A denial is never narrowed
-// afterwards, and neither is a right that may have been here before a reversal.
-func (p *aclPlan) inherit(reversed bool) {
-	for b := range p.own {
-		if reversed || b.Permission == acl.Deny {
-			p.adopted[b] = true
-			delete(p.own, b)
-		}
-	}
-}
-
-// markOwn creates the rights again that release 0.4.0 has copied, so that they are marked.
-func (p *aclPlan) markOwn() {
-	rights := slices.DeleteFunc(p.own.sorted(), func(b acl.Binding) bool { return !allowsTopics(b) || !p.here[b] })
-	p.create, p.more = setOf(rights[:min(len(rights), aclsPerChange)]), true
-}
-
 // closeForeign narrows the mirror's own rights that open a foreign topic or its groups. Unlike run, it needs no source.
 func (p *aclPlan) closeForeign() {
 	p.create, p.remove = aclSet{}, aclSet{}

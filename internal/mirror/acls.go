@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/acl"
-	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
@@ -86,9 +85,6 @@ func localACLPlan(v view, scope aclScope) *aclPlan {
 	return p
 }
 
-// inheritsACLs tells whether aclPlan.inherit is still to be done.
-func (v view) inheritsACLs() bool { return v.adopted == nil && len(v.acls) > 0 }
-
 // NarrowACLs implements controller.NarrowACLs. After the promotion a new topic may be the application's own.
 func NarrowACLs(img *metadata.Image, name string, created []string) *controller.MirrorChange {
 	if _, has := img.Config(metadata.ResourceMirror, name, adoptedNote); !has {
@@ -128,29 +124,6 @@ func openTopics(v view) []string {
 		}
 	}
 	return link.Lines("ACL", texts)
-}
-
-// wasMirrored tells whether one of some topics sets all deleting configs itself, as a mirror does. Release 0.4.0 leaves no other trace of a reversal.
-func (s *source) wasMirrored(ctx context.Context, topics []string) (bool, error) {
-	if len(topics) == 0 {
-		return false, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	for _, name := range topics[:min(len(topics), configsPerRequest)] {
-		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: config.Deleting})
-	}
-	resp, err := req.RequestWith(ctx, s)
-	if err != nil {
-		return false, s.unreachable(err)
-	}
-	return slices.ContainsFunc(resp.Resources, func(r kmsg.DescribeConfigsResponseResource) bool {
-		set := slices.DeleteFunc(r.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
-			return c.Source != kmsg.ConfigSourceDynamicTopicConfig || !slices.Contains(config.Deleting, c.Name)
-		})
-		return len(set) == len(config.Deleting)
-	}), nil
 }
 
 // addTo adds the plan to a change, unless nothing is to be done.
