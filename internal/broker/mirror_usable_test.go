@@ -188,3 +188,13 @@ func TestTakeoverNamesWhatWasDeletedOnOneSide(t *testing.T) {
 		b.awaitPlan(mirrors.Failover, "topic out: it was deleted here")
 	})
 }
+
+func TestPlanOfAFailoverNamesATopicThatIsNotCopied(t *testing.T) {
+	withSites(t, 1, func(_ *testing.T, a, b *site) {
+		b.follow(a.addrs()...)
+		b.awaitCurrent()
+		b.place("both", b.ids...)
+		a.place("both", a.ids...)
+		b.awaitPlan(mirrors.Failover, "topic both: this cluster has a topic of that name already")
+	})
+}

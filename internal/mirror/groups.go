@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,6 +37,8 @@ type sourceGroups struct {
 	// problems is by group. unlisted is why groups may be missing.
 	problems map[string]string
 	unlisted error
+	// unread is the first of problems that is not a lack of rights.
+	unread error
 	// repeats has the share groups whose positions lack finished jobs.
 	repeats map[string]string
 	// shares are the names of all share groups, also those that are not selected.
@@ -115,17 +118,8 @@ func (g *sourceGroups) add(name string, fetched kadm.FetchOffsetsResponse, topic
 	})
 }
 
-const hiddenGroup = "its offsets are not copied: give the mirror's login Describe on it in the source, or choose the groups with --group"
-
 // unanswered returns why groups are missing that the login may describe.
-func (g *sourceGroups) unanswered() error {
-	for _, name := range slices.Sorted(maps.Keys(g.problems)) {
-		if g.unlisted == nil && g.problems[name] != hiddenGroup {
-			return fmt.Errorf("group %.200s: %s", name, g.problems[name])
-		}
-	}
-	return g.unlisted
-}
+func (g *sourceGroups) unanswered() error { return cmp.Or(g.unlisted, g.unread) }
 
 // refused takes the error with which the source has answered for a group.
 func (g *sourceGroups) refused(name string, err error) {
@@ -133,9 +127,10 @@ func (g *sourceGroups) refused(name string, err error) {
 	switch {
 	case errors.Is(err, kerr.GroupIDNotFound):
 	case errors.Is(err, kerr.GroupAuthorizationFailed):
-		g.problems[name] = hiddenGroup
+		g.problems[name] = "its offsets are not copied: give the mirror's login Describe on it in the source, or choose the groups with --group"
 	default:
 		g.problems[name] = "its offsets in the source are not known: " + err.Error()
+		g.unread = cmp.Or(g.unread, fmt.Errorf("group %.200s: %s", name, g.problems[name]))
 	}
 }
 

@@ -21,7 +21,8 @@ func (s *syncer) watchPromoted(ctx context.Context, v view, src *source) {
 	if v.Promoted {
 		_ = s.followACLs(ctx, src) // the next round tries again, and openTopics names what stays wide
 	}
-	s.Problems = append(s.Problems, link.Lines("topic", v.uncopied(&sourceLogs{topics: topics}))...)
+	s.TopicProblems = link.Lines("topic", v.uncopied(&sourceLogs{topics: topics}))
+	s.Problems = append(s.Problems, s.TopicProblems...)
 	promoted := slices.DeleteFunc(v.in(link.Promoted), func(name string) bool { return checkSameTopic(topics[name], v.notes[name]) != nil })
 	s.lateCommits.observe(readGroups(ctx, v, src, promoted, false), promoted, s.now(), func(*sourceGroups, string) bool { return false })
 }

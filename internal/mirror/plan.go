@@ -71,14 +71,6 @@ func (m *mirror) planPromotion(ctx context.Context, v view, c *link.Command, r *
 	return v, m.planGroups(ctx, v, src, topics, c, r)
 }
 
-// problemsOf returns what the coordinator's last round has found wrong with topics or with groups.
-func problemsOf(kind string, status *link.Status) []string {
-	if status.Sync == nil {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(status.Sync.Problems), func(line string) bool { return !strings.HasPrefix(line, kind+" ") })
-}
-
 // topicObstacles are those besides the ends of the logs.
 func topicObstacles(v view, c *link.Command, sv *survey, status *link.Status) map[string]string {
 	obstacles := maps.Clone(sv.problems)
@@ -162,7 +154,10 @@ func (m *mirror) failover(ctx context.Context, v view, c *link.Command, r *link.
 	for _, name := range chosen(v, c, "") {
 		losses[name] = "it was deleted here, and is not copied anew yet. Groups that have written it skip that output"
 	}
-	r.Notices = slices.Concat(r.Notices, link.Lines("topic", losses), delayNotices(v, topics), problemsOf("topic", status))
+	r.Notices = slices.Concat(r.Notices, link.Lines("topic", losses), delayNotices(v, topics))
+	if status.Sync != nil {
+		r.Notices = append(r.Notices, status.Sync.TopicProblems...)
+	}
 	if len(topics) > 0 {
 		r.Notices = append(r.Notices, lastSeen(v, status.Sync)...)
 	}

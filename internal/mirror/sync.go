@@ -44,6 +44,8 @@ type syncer struct {
 	// These are the results of the last slow round.
 	slowProblems, slowNotices []string
 	siteProblems              []string
+	// topicProblems are those of slowProblems that name topics.
+	topicProblems []string
 	// acls is siteDifferences.ACLs. It is nil until the source has told its ACLs.
 	acls        *section
 	allRedrives bool
@@ -79,6 +81,7 @@ func (m *mirror) runSync(ctx context.Context) {
 func (s *syncer) round(ctx context.Context, v view) error {
 	s.Problems, s.Notices, s.Committing = nil, link.Lines("topic", keptConfigs(v, v.in(readOnly...))), nil
 	defer func() { s.Problems = append(s.Problems, kafkaBrokers(v)...) }()
+	s.TopicProblems = nil
 	s.trims = nil // a pause, and a source that does not answer, have their own findings
 	if v.Paused {
 		return nil
@@ -126,6 +129,7 @@ func (s *syncer) followSource(ctx context.Context, v view, src *source) error {
 	}
 	s.rounds++
 	s.Problems, s.Notices = append(s.Problems, s.slowProblems...), append(s.Notices, s.slowNotices...)
+	s.TopicProblems = append(s.TopicProblems, s.topicProblems...)
 	return nil
 }
 
@@ -138,7 +142,8 @@ func (s *syncer) compareSource(ctx context.Context, v view, src *source, slow bo
 	if err != nil {
 		return err
 	}
-	if s.slowProblems = link.Lines("topic", sv.problems); !slow {
+	s.topicProblems = link.Lines("topic", sv.problems)
+	if s.slowProblems = slices.Clone(s.topicProblems); !slow {
 		return nil
 	}
 	s.slowNotices = link.Lines("topic", sv.notices)

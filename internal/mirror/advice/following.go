@@ -5,7 +5,6 @@ package advice
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"ottla/internal/config"
 	"ottla/internal/mirror/link"
@@ -67,8 +66,8 @@ func (s state) failing() []string {
 // firstToRepair prefers the problem of a failing topic, because the advice for the other topics waits until it has ended.
 func (s state) firstToRepair(problems []string) string {
 	for _, topic := range s.failing() {
-		if i := slices.IndexFunc(problems, func(line string) bool { return strings.HasPrefix(line, "topic "+topic+": ") }); i >= 0 {
-			return problems[i]
+		if problem, lasting := s.Topic(topic).Problem(); lasting {
+			return "topic " + topic + ": " + problem
 		}
 	}
 	return problems[0]

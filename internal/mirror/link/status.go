@@ -40,6 +40,8 @@ type Sync struct {
 	// Problems need an operator. Notices name what differs from the source on purpose.
 	Problems []string `json:"problems,omitempty"`
 	Notices  []string `json:"notices,omitempty"`
+	// TopicProblems are those of Problems that name topics. The plan of a failover repeats them.
+	TopicProblems []string `json:"topic_problems,omitempty"`
 	// LastSeen is what was wrong with groups when the source last answered.
 	LastSeen []string `json:"groups_last_seen,omitempty"`
 	// Committing has the topics of the groups that have just committed in the source, although they have no members.
