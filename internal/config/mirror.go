@@ -50,7 +50,7 @@ var mirrorKeys = []Key{
 		extension, used, since("0.4.0")),
 	key(PruneKeep, Boolean, "false",
 		"Whether `ottla apply --prune` keeps the topic although the file does not list it. `ottla mirror reverse` sets it on the topics "+
-			"that the mirror has created. Pruning with a file that lists the topic deletes it. It can stay for a rollback to 0.4.0.",
+			"that the mirror has created. Pruning with a file that lists the topic deletes it.",
 		extension, used, since("0.5.0")),
 }
 
