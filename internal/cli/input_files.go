@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -59,6 +60,13 @@ func binaryFileOf(line []byte) (_ binaryFile, found bool) {
 	}
 	return binaryFiles[i], true
 }
+
+// wideText is the signature of text whose lines would be cut inside a character: three
+// characters of UTF-16 without a byte order mark. Other NUL bytes may be binary records.
+const wideText = `^\x00?(?:[^\x00-\x08\x0b\x0c\x0e-\x1f]\x00){3}`
+
+// markOfUTF32 is big-endian. textfile refuses the other order, which begins as UTF-16 does.
+const markOfUTF32 = "\x00\x00\xfe\xff\x00"
 
 // numberedLine is a result of textfile.Lines.
 type numberedLine struct {
@@ -121,6 +129,9 @@ func (c *checkedLines) next() numberedLine {
 }
 
 func (c *checkedLines) check(first numberedLine) error {
+	if regexp.MustCompile(wideText).Match(first.text) || bytes.HasPrefix(first.text, []byte(markOfUTF32)) {
+		return fmt.Errorf("line %d: %w", first.number, textfile.ErrNUL)
+	}
 	if file, found := binaryFileOf(first.text); found {
 		return c.checkBinary(first, file)
 	}

@@ -105,6 +105,7 @@ func TestInputRefusesFilesWithoutLines(t *testing.T) {
 		"\x1f\x8b\x08\x00a\nb":              "gzip -dc",
 		"ORC\n\a\x12\x05":                   "ORC",
 		"ORC\x11\x00\x00\nb":                "ORC",
+		"\xe4\x00b\x00\r\x00\n\x00":         "line 1: .*UTF-16 without a byte order mark; save the text as UTF-8",
 		"[\n \n  1\n]":                      "several lines",
 		"BZh11AY&SYa\nb":                    "bzip2",
 		"PK\x03\x04a\n\nb":                  "Excel",
@@ -129,6 +130,7 @@ func TestInputRefusesFilesWithoutLines(t *testing.T) {
 func TestInputKeepsLinesThatResembleFiles(t *testing.T) {
 	for _, input := range []string{
 		"PAR1,Paris\nPAR2,Paris", "BZh\nb", "ORC\nELF", "ORCA\nb", "\x1f\x8b\x08one", "\x1f\x8b\x08one\n\x1f\x8b\x08two", "a\n\x1f\x8b\x08\nb",
+		"a\x00\x00\x00b\x00\x00\x00c\x00\x00\x00", "\x01\x00\x02\x00\x03\x00", "\x00\x00\xfe\xff",
 		"[2030-01-31] start\n[2030-01-31] end", "[1]\n[2]", `[{"a":1}]`, "[", "{\n{\"a\":1}", "{\"a\":\n{\"a\":1}", "{\"a\":1\n{\"a\":2}", "a\n[\n  1\n]",
 	} {
 		got, err := readInput(t, input, inputOptions{})

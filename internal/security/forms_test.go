@@ -30,6 +30,9 @@ func TestFormsOfPEM(t *testing.T) {
 		got, err := ParseKeyPair(content)
 		return err == nil && got.Certificate.Equal(pair.Certificate), err
 	})
+	if st, err := loadTrustStore(s, envWith([]byte("# Zo\xeb\n"+pem+"\x00")).ReadFile); err != nil || len(st.certificates) != 1 {
+		t.Errorf("bytes around a block: %v", err)
+	}
 	wide := textforms.UTF16("\ufeff"+pem, binary.LittleEndian)
 	for _, joined := range []string{pem + wide, wide + pem} {
 		if _, err := loadTrustStore(s, envWith([]byte(joined)).ReadFile); err == nil {

@@ -157,15 +157,20 @@ const (
 	pemBeginUTF16 = "-\x00B\x00E\x00G\x00I\x00N\x00 " // in both byte orders
 )
 
-// DecodePEM converts PEM in UTF-16. Any other content, such as a binary store, stays as it is.
+// DecodePEM returns the text of a PEM file. A binary store stays as it is. So does PEM that
+// needs no decoding, because any bytes may stand between its blocks.
 func DecodePEM(content []byte) ([]byte, error) {
-	switch {
-	case !bytes.Contains(content, []byte(pemBeginUTF16)):
-		return content, nil
-	case bytes.Contains(content, []byte(pemBegin)):
+	switch plain := bytes.Contains(content, []byte(pemBegin)); {
+	case plain && bytes.Contains(content, []byte(pemBeginUTF16)):
 		return nil, fmt.Errorf("only some of the PEM blocks are UTF-16; %w", textfile.ErrEncoding)
+	case plain, bytes.HasPrefix(content, []byte(jksMagic)), bytes.HasPrefix(content, []byte{0x30}):
+		return content, nil
 	}
-	return textfile.Decode(content)
+	text, err := textfile.Decode(content)
+	if err != nil {
+		return nil, fmt.Errorf("the content is not PEM, PKCS12 or JKS: %w", err)
+	}
+	return text, nil
 }
 
 // parsePEM also reads text without line breaks, which encoding/pem does not. A

@@ -1,114 +1,60 @@
 package textfile
 
 import (
-	"bufio"
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
-
-// ErrEncoding is part of every error about the encoding of a text.
-var ErrEncoding = errors.New("save the text as UTF-8")
-
-// ErrNotUTF8 refuses text in a code page.
-var ErrNotUTF8 = fmt.Errorf("the text is not UTF-8, perhaps Latin-1 or Windows-1252; %w", ErrEncoding)
 
 var (
-	errNUL      = fmt.Errorf("a NUL byte, as in binary data or in UTF-16 without a byte order mark; %w", ErrEncoding)
-	errUnmarked = fmt.Errorf("the text looks like UTF-16 without a byte order mark; %w", ErrEncoding)
-	errUTF32    = fmt.Errorf("the text is UTF-32; %w", ErrEncoding)
-	errBroken   = fmt.Errorf("the text begins as UTF-16, but has half a character; %w", ErrEncoding)
+	// ErrEncoding is part of every error about the encoding of a text.
+	ErrEncoding = errors.New("save the text as UTF-8")
+	// ErrNotUTF8 refuses text in a code page.
+	ErrNotUTF8 = fmt.Errorf("the text is not UTF-8, perhaps Latin-1 or Windows-1252; %w", ErrEncoding)
+	// ErrNUL refuses what is not text, or is text in an encoding that is not read.
+	ErrNUL = fmt.Errorf("a NUL byte, as in binary data, in UTF-32 or in UTF-16 without a byte order mark; %w", ErrEncoding)
+
+	errBroken = fmt.Errorf("the text begins as UTF-16, but has half a character; %w", ErrEncoding)
 )
 
-// decoded returns a reader that converts in if it is UTF-16. It waits for one line at most.
-func decoded(in *bufio.Reader) (io.Reader, error) {
-	head, err := in.ReadSlice('\n')
-	head = bytes.Clone(head)
-	var all io.Reader = bytes.NewReader(head)
-	switch {
-	case err == nil, errors.Is(err, bufio.ErrBufferFull):
-		all = io.MultiReader(all, in)
-	case !errors.Is(err, io.EOF):
-		return nil, err
-	}
-	begins := func(mark string) bool { return bytes.HasPrefix(head, []byte(mark)) }
-	switch {
-	case begins("\xff\xfe\x00\x00"), begins("\x00\x00\xfe\xff"):
-		return nil, errUTF32
-	case begins("\xff\xfe"):
-		return &utf16Reader{in: bufio.NewReader(all), order: binary.LittleEndian}, nil
-	case begins("\xfe\xff"):
-		return &utf16Reader{in: bufio.NewReader(all), order: binary.BigEndian}, nil
-	case resemblesUTF16(head, binary.LittleEndian), resemblesUTF16(head, binary.BigEndian):
-		return nil, errUnmarked
-	}
-	return all, nil
+// decoder follows a byte order mark, and leaves bytes without one as they are. It stops with an
+// error where the library alone would replace half a character, or take UTF-32 for UTF-16.
+type decoder struct {
+	transform.Transformer
+	begun, wide bool
 }
 
-// resemblesUTF16 reports whether a line, taken as UTF-16, is mostly ASCII and has no control
-// characters. Binary numbers and the header of a schema have them.
-func resemblesUTF16(line []byte, order binary.ByteOrder) bool {
-	ascii := 0
-	for i := 0; i+1 < len(line); i += 2 {
-		switch unit := order.Uint16(line[i:]); {
-		case unit < ' ' && unit != '\t' && unit != '\r' && unit != '\n':
-			return false
-		case unit < utf8.RuneSelf:
-			ascii++
+func newDecoder() *decoder { return &decoder{Transformer: unicode.BOMOverride(transform.Nop)} }
+
+func (d *decoder) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
+	at := 0 // in src, after the mark
+	if !d.begun {
+		at, d.wide = 2, beginsWithUnit(src, 0xfe, 0xff)
+		// The library waits for three bytes, but the first line of a pipe may be shorter.
+		atEOF = atEOF || len(src) < 3 && bytes.Contains(src, []byte("\n"))
+	}
+	nDst, nSrc, err = d.Transformer.Transform(dst, src, atEOF)
+	if d.begun = d.begun || nSrc > 0; !d.wide {
+		return nDst, nSrc, err
+	}
+	for i, r := range string(dst[:nDst]) {
+		switch {
+		case r == 0:
+			return i, at, ErrNUL
+		case r == utf8.RuneError && !beginsWithUnit(src[at:], 0xff, 0xfd):
+			return i, at, errBroken
 		}
+		at += 2 * utf16.RuneLen(r)
 	}
-	return ascii > max(2, len(line)/4)
+	return nDst, nSrc, err
 }
 
-// utf16Reader converts UTF-16 to UTF-8. The decoder of golang.org/x/text would replace a
-// broken character without an error.
-type utf16Reader struct {
-	in    *bufio.Reader
-	order binary.ByteOrder
-	pair  [2]byte
-	out   bytes.Buffer
-	err   error
-}
-
-func (u *utf16Reader) Read(p []byte) (int, error) {
-	if u.out.Len() == 0 {
-		for r := rune(0); u.err == nil && r != '\n' && u.out.Len() < len(p); {
-			if r, u.err = u.character(); u.err == nil {
-				u.out.WriteRune(r)
-			}
-		}
-	}
-	if u.out.Len() == 0 {
-		return 0, u.err
-	}
-	return u.out.Read(p)
-}
-
-func (u *utf16Reader) character() (rune, error) {
-	first, err := u.unit()
-	if err != nil || !utf16.IsSurrogate(first) {
-		return first, err
-	}
-	second, err := u.unit()
-	if err != nil && !errors.Is(err, io.EOF) {
-		return 0, err
-	}
-	if r := utf16.DecodeRune(first, second); r != utf8.RuneError {
-		return r, nil
-	}
-	return 0, errBroken
-}
-
-func (u *utf16Reader) unit() (rune, error) {
-	switch _, err := io.ReadFull(u.in, u.pair[:]); {
-	case errors.Is(err, io.ErrUnexpectedEOF):
-		return 0, errBroken
-	case err != nil:
-		return 0, err
-	}
-	return rune(u.order.Uint16(u.pair[:])), nil
+// beginsWithUnit looks for a unit of UTF-16 in both byte orders.
+func beginsWithUnit(data []byte, high, low byte) bool {
+	return bytes.HasPrefix(data, []byte{high, low}) || bytes.HasPrefix(data, []byte{low, high})
 }

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"golang.org/x/text/transform"
 )
 
 const bufferBytes = 64 << 10
@@ -50,23 +52,17 @@ type Lines struct {
 	// Number is that of the last line, from 1.
 	Number int
 
-	in     io.Reader
-	limit  int
-	pieces *Pieces // nil until the encoding is known
+	pieces *Pieces
 }
 
 // NewLines returns a reader of lines of at most limit bytes.
-func NewLines(in io.Reader, limit int) *Lines { return &Lines{in: in, limit: limit} }
+func NewLines(in io.Reader, limit int) *Lines {
+	text := transform.NewReader(bufio.NewReaderSize(in, bufferBytes), newDecoder())
+	return &Lines{pieces: NewPieces(text, "\n", limit)}
+}
 
 // Next returns the next line in a new slice, without byte order mark and line end, or io.EOF.
 func (l *Lines) Next() ([]byte, error) {
-	if l.pieces == nil {
-		text, err := decoded(bufio.NewReader(l.in))
-		if err != nil {
-			return nil, err
-		}
-		l.pieces = NewPieces(text, "\n", l.limit)
-	}
 	line, err := l.pieces.Next()
 	if errors.Is(err, io.EOF) {
 		return nil, err
@@ -120,10 +116,10 @@ func (s *lineSource) Read(p []byte) (int, error) {
 	if len(s.rest) == 0 && s.err == nil {
 		s.rest, s.err = s.Next()
 		s.rest = append(s.rest, '\n')
-		if s.size += len(s.rest); s.size > s.limit {
-			s.err = fmt.Errorf("line %d: the JSON is longer than %d bytes", s.Number, s.limit)
+		if s.size += len(s.rest); s.size > s.pieces.limit {
+			s.err = fmt.Errorf("line %d: the JSON is longer than %d bytes", s.Number, s.pieces.limit)
 		} else if bytes.IndexByte(s.rest, 0) >= 0 {
-			s.err = atLine(s.Number, errNUL)
+			s.err = atLine(s.Number, ErrNUL)
 		}
 	}
 	if s.err != nil {

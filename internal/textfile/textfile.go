@@ -6,11 +6,12 @@
 package textfile
 
 import (
-	"bufio"
 	"bytes"
 	"fmt"
 	"io"
 	"unicode/utf8"
+
+	"golang.org/x/text/transform"
 )
 
 const byteOrderMark = "\ufeff"
@@ -18,16 +19,12 @@ const byteOrderMark = "\ufeff"
 // Decode converts UTF-16 to UTF-8, drops byte order marks and ends lines with LF. Other bytes
 // that are not UTF-8 stay: they may be a password, or in a comment.
 func Decode(content []byte) ([]byte, error) {
-	in, err := decoded(bufio.NewReader(bytes.NewReader(content)))
-	if err != nil {
-		return nil, err
-	}
-	text, err := io.ReadAll(in)
+	text, _, err := transform.Bytes(newDecoder(), content)
 	if err != nil {
 		return nil, atLine(1+newlines(text), err)
 	}
 	if i := bytes.IndexByte(text, 0); i >= 0 {
-		return nil, atLine(1+newlines(text[:i]), errNUL)
+		return nil, atLine(1+newlines(text[:i]), ErrNUL)
 	}
 	lineEnd := "\r\n"
 	if newlines(text) == 0 {

@@ -3,11 +3,14 @@ package textfile
 import (
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"golang.org/x/text/transform"
 
 	"ottla/internal/testkit/textforms"
 )
@@ -24,6 +27,9 @@ func TestDecode(t *testing.T) {
 		{Decode, "\ufeffa\r\n\ufeff\xe4", "a\n\xe4", ""},
 		{Decode, "a\nb\x00\n\x00", "", "line 2: a NUL byte"},
 		{Decode, "\xff\xfe\x00\x00a\x00\x00\x00", "", "UTF-32"},
+		{Decode, "\xff\xfe\xfd\xff\n\x00\x3d\xd8a\x00\n\x00", "", "line 2: the text begins as UTF-16, but has half a character"},
+		{Decode, "\xfe\xff\xde\x00\xde\x00", "", "line 1: the text begins as UTF-16, but has half a character"},
+		{Decode, "\xff\xfe", "", ""},
 		{DecodeUnicode, "ä\n\xe4", "", "line 2: the text is not UTF-8"},
 		{DecodeProperties, "ä\n\xe4", "ä\nä", ""},
 	} {
@@ -55,6 +61,24 @@ func TestStreamsWaitForOneLine(t *testing.T) {
 			}
 		}
 	}
+}
+
+// FuzzDecoder: UTF-16 gives its exact text or an error, wherever a read ends.
+func FuzzDecoder(f *testing.F) {
+	for _, seed := range []string{"a\x00\xfd\xff\x3d\xd8\x00\xde\xfd\xff", "\x3d\xd8a\x00", "\x00\xde\x00\xde", "a\x00b", "\x00\x00"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, units string) {
+		in := "\xff\xfe-\x00" + units
+		whole, err := io.ReadAll(transform.NewReader(strings.NewReader(in), newDecoder()))
+		if exact := textforms.UTF16("\ufeff"+string(whole), binary.LittleEndian) == in; exact != (err == nil) {
+			t.Errorf("%q: %q, %v", in, whole, err)
+		}
+		slow, slowErr := io.ReadAll(transform.NewReader(iotest.OneByteReader(strings.NewReader(in)), newDecoder()))
+		if string(slow) != string(whole) || !errors.Is(slowErr, err) {
+			t.Errorf("%q byte by byte: %q, %v; want %q, %v", in, slow, slowErr, whole, err)
+		}
+	})
 }
 
 func TestLimits(t *testing.T) {

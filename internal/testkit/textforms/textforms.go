@@ -19,6 +19,15 @@ func UTF16(text string, order binary.AppendByteOrder) string {
 	return string(b)
 }
 
+// utf32 encodes a text. It adds no byte order mark.
+func utf32(text string, order binary.AppendByteOrder) string {
+	var b []byte
+	for _, r := range text {
+		b = order.AppendUint32(b, uint32(r))
+	}
+	return string(b)
+}
+
 // Check gives read each form of a clean text. The result must print as want. A form that
 // cannot be read for sure must be refused with the name of its encoding.
 func Check(t *testing.T, clean, want string, read func(content []byte) (any, error)) {
@@ -39,6 +48,8 @@ func Check(t *testing.T, clean, want string, read func(content []byte) (any, err
 		{"UTF-16BE without BOM", UTF16(clean, binary.BigEndian), "UTF-16"},
 		{"UTF-16 cut short", powerShell[:len(powerShell)-1], "UTF-16"},
 		{"UTF-16 with half a pair", powerShell + "\x3d\xd8", "UTF-16"},
+		{"UTF-32LE", utf32(mark+clean, binary.LittleEndian), "UTF-32"},
+		{"UTF-32BE", utf32(mark+clean, binary.BigEndian), "UTF-32"},
 	} {
 		switch got, err := read([]byte(form.content)); {
 		case form.refusal == "" && (err != nil || fmt.Sprint(got) != want):
