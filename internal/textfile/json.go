@@ -10,8 +10,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Value is a JSON value with its place in the input. Unlike encoding/json, its methods give
@@ -110,34 +111,22 @@ func (v Value) Text() ([]byte, error) {
 	if bytes.IndexByte(rest, '\\') < 0 {
 		return slices.Clip(rest), nil
 	}
-	text := make([]byte, 0, len(rest))
-	for {
-		i := bytes.IndexByte(rest, '\\')
-		if i < 0 {
-			return append(text, rest...), nil
+	// kcat writes binary data as it is. jsontext would replace it, so it gets the runs between.
+	text, quoted := make([]byte, 0, len(rest)), []byte(`"`)
+	for len(rest) > 0 {
+		end := bytes.IndexRune(rest, utf8.RuneError)
+		if end < 0 {
+			end = len(rest)
 		}
-		r, n := escaped(rest[i:])
-		if utf16.IsSurrogate(r) {
-			second, more := escaped(rest[i+n:])
-			if r = utf16.DecodeRune(r, second); r == utf8.RuneError {
-				return nil, v.Errorf("%s is half a character", rest[i:i+n])
-			}
-			n += more
+		quoted = append(append(quoted[:1], rest[:end]...), '"')
+		unquoted, err := jsontext.AppendUnquote(text, quoted)
+		if err != nil { // the JSON is valid otherwise
+			return nil, v.Errorf(`an escape from \ud800 to \udfff is half a character; add the other half, or remove it`)
 		}
-		text, rest = utf8.AppendRune(append(text, rest[:i]...), r), rest[i+n:]
+		next := min(end+1, len(rest))
+		text, rest = append(unquoted, rest[end:next]...), rest[next:]
 	}
-}
-
-// escaped returns the character and the length of the escape that text begins with, if any.
-func escaped(text []byte) (rune, int) {
-	switch {
-	case len(text) == 0 || text[0] != '\\':
-		return 0, 0
-	case text[1] == 'u':
-		unit, _ := strconv.ParseUint(string(text[2:6]), 16, 16) // the JSON is valid
-		return rune(unit), 6
-	}
-	return rune("\"\\/\b\f\n\r\t"[strings.IndexByte(`"\/bfnrt`, text[1])]), 2
+	return text, nil
 }
 
 // Array returns the entries of an array.
@@ -200,40 +189,16 @@ func (o Object) Field(name string) Value {
 // parts yields the entries of an array, or the names and values of an object in turn.
 func (v Value) parts() iter.Seq[Value] {
 	return func(yield func(Value) bool) {
-		const space = " \t\r\n"
-		line, parent := v.Line, v.path()
-		for rest := v.Raw[1:]; len(rest) > 0; {
-			end := endOfPart(rest)
-			part := bytes.TrimLeft(rest[:end], space)
-			line += newlines(rest[:end-len(part)])
-			if len(part) == 0 || !yield(Value{Raw: slices.Clip(bytes.TrimRight(part, space)), Line: line, parent: parent}) {
+		d := jsontext.NewDecoder(bytes.NewBuffer(v.Raw), jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
+		line, counted, parent := v.Line, 0, v.path()
+		for _, err := d.ReadToken(); err == nil && d.PeekKind() != ']' && d.PeekKind() != '}'; {
+			var raw jsontext.Value
+			raw, err = d.ReadValue()
+			end := int(d.InputOffset())
+			start := end - len(raw)
+			line, counted = line+newlines(v.Raw[counted:start]), start
+			if err != nil || !yield(Value{Raw: v.Raw[start:end:end], Line: line, parent: parent}) {
 				return
-			}
-			line, rest = line+newlines(part), rest[end+1:]
-		}
-	}
-}
-
-// endOfPart returns the index of the comma, colon or bracket after the first value of text.
-func endOfPart(text []byte) int {
-	for i, depth := 0, 0; ; i++ {
-		switch text[i] {
-		case '"':
-			for i++; text[i] != '"'; i++ {
-				if text[i] == '\\' {
-					i++
-				}
-			}
-		case '{', '[':
-			depth++
-		case '}', ']':
-			depth--
-			if depth < 0 {
-				return i
-			}
-		case ',', ':':
-			if depth == 0 {
-				return i
 			}
 		}
 	}

@@ -116,6 +116,20 @@ func TestCSV(t *testing.T) {
 	}
 }
 
+func TestJSONKeepsBinaryDataAndLines(t *testing.T) {
+	v, _ := NewValues(strings.NewReader("\n[\"\xff\\n\xe4\ufffd\\u00e4\xc3\",\n{\"a\":\n1,\"a\":2},\n\"\xff\\ud83d\"]"), 100).Next()
+	entries, err := v.Array()
+	if len(entries) != 3 {
+		t.Fatalf("%v, %v", entries, err)
+	}
+	if got, err := entries[0].Text(); string(got) != "\xff\n\xe4\ufffdä\xc3" {
+		t.Errorf("%q, %v", got, err)
+	}
+	if _, err := entries[2].Text(); !strings.HasPrefix(fmt.Sprint(err), `line 5: entry 3: an escape from \ud800`) {
+		t.Error(err)
+	}
+}
+
 // FuzzJSON compares arrays and strings with encoding/json.
 func FuzzJSON(f *testing.F) {
 	f.Add(` [ "a\"\\\/\b\f\n\r\t\u00e4\ud83d\ude00" , {"]":[1,{}]} ,"", null,[ ] ] `)
