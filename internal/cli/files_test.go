@@ -82,6 +82,8 @@ func TestMistakesInFiles(t *testing.T) {
 		{reassign, "f", "{}\n{}", "line 2: more text"},
 		{"group reset-offsets g --from-file f", "f", "\nt;0;1.234", `f: line 2: "1.234" is not an offset`},
 		{"topic list -F f", "f", "batch.size=1\nbootstrap.server=x", "f: line 2: an unknown property is ignored; did you mean bootstrap.servers?"},
+		{"user create a --password-file f", "f", "p\xe4ssword", "f: line 1: the text is not UTF-8"},
+		{"topic list -F f", "f", "# \xe4\nclient.id=\xe4", "f: line 2: the text is not UTF-8"},
 		{"topic list -F f", "f", "sasl.pasword=x", "did you mean sasl.password?"},
 		{"topic list", "p", "\ncurrnt: a", `p: line 2: unknown field "currnt"; did you mean current?`},
 		{"topic list", "p", "profiles: 7", "p: line 1: "},

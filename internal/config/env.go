@@ -3,6 +3,8 @@ package config
 import (
 	"slices"
 	"strings"
+
+	"ottla/internal/textfile"
 )
 
 // notConfigs are the variables of the apache/kafka image that configure the
@@ -127,7 +129,7 @@ func (l *layer) readSecrets(s *Sources) *Error {
 			continue
 		}
 		if IsPassword(name) {
-			content, err := s.read(value)
+			content, err := s.read(value, textfile.DecodeUnicode)
 			if err != nil {
 				return &Error{Name: name, Where: e.where, Message: "cannot read " + name + ": " + err.Error()}
 			}

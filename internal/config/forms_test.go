@@ -1,6 +1,8 @@
 package config
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"ottla/internal/testkit/textforms"
@@ -37,8 +39,11 @@ func TestFormsOfFiles(t *testing.T) {
 				return trim(value), nil
 			}
 			textforms.Check(t, c.clean, "pässword", read)
-			if got, err := read([]byte(key + "=p\xe4ssword")); c.clean == properties && got != "pässword" {
+			if got, err := read([]byte(strings.ReplaceAll(c.clean, "ä", "\xe4"))); !strings.Contains(fmt.Sprint(err), "line 1: the text is not UTF-8") {
 				t.Errorf("Latin-1: %q, %v", got, err)
+			}
+			if got, err := read([]byte(c.clean + "# Zo\xeb")); c.clean == properties && got != "pässword" {
+				t.Errorf("Latin-1 in a comment: %q, %v", got, err)
 			}
 		})
 	}

@@ -20,7 +20,7 @@ Sources of a node's configuration, highest priority first:
 3. environment variables: ` + "`OTTLA_FLUSH_METHOD` is `ottla.flush.method`" + `
 4. environment variables by the rules of the apache/kafka image: ` + "`KAFKA_LOG_DIRS` is `log.dirs`" + `; ` + "`_`" + ` stands for a dot,
    ` + "`__` for `_`, `___` for `-`" + `. ` + "`CLUSTER_ID` is `ottla.cluster.id`, `KAFKA_LOG4J_ROOT_LOGLEVEL` is `ottla.log.level`" + `
-5. the file given with ` + "`-c`" + `, in Java's properties format, as UTF-8, UTF-16 or ISO 8859-1; of two lines with one name the last counts, with a warning
+5. the file given with ` + "`-c`" + `, in Java's properties format, as UTF-8 or as UTF-16 with a byte order mark; of two lines with one name the last counts, with a warning
 6. the default
 
 A source of higher priority also hides synonyms of a key: ` + "`log.retention.hours`" + ` in the environment overrides

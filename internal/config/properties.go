@@ -24,10 +24,10 @@ type Property struct {
 // ParseProperties parses Java's properties format: lines "name=value",
 // "name:value" or "name value", comments after # or !, a backslash at the end
 // of a line to continue it, and the escapes \t \n \r \f \uXXXX. Any other
-// escaped character stands for itself. The encodings are those of
-// textfile.DecodeProperties. Of several entries with one name only
-// the last is returned, as in Java. The error is an *Error whose message begins
-// with the line.
+// escaped character stands for itself. The text is UTF-8, or UTF-16 with a byte
+// order mark; only a comment may have other bytes. Of several entries with one
+// name only the last is returned, as in Java. The error is an *Error whose message
+// begins with the line.
 //
 // The algorithm has three steps:
 //
@@ -48,7 +48,7 @@ func parseProperties(text string) ([]Property, *Error) {
 	if len(text) > maxFileBytes {
 		return nil, &Error{Message: fmt.Sprintf("the file has %d bytes, more than %d", len(text), maxFileBytes)}
 	}
-	decoded, err := textfile.DecodeProperties([]byte(text))
+	decoded, err := textfile.Decode([]byte(text))
 	if err != nil {
 		return nil, &Error{Message: err.Error()}
 	}
@@ -128,6 +128,9 @@ func continued(line string) bool {
 
 // splitProperty splits a logical line into name and value.
 func splitProperty(line string) (Property, string) {
+	if !utf8.ValidString(line) {
+		return Property{}, textfile.ErrNotUTF8.Error()
+	}
 	end := 0
 	for end < len(line) && !strings.ContainsRune("=:"+blanks, rune(line[end])) {
 		if line[end] == '\\' {
@@ -150,6 +153,8 @@ func splitProperty(line string) (Property, string) {
 	value, why := unescape(rest)
 	return Property{Name: name, Value: value}, why
 }
+
+const halfCharacter = `an escape from \ud800 to \udfff is half a character; add the other half, or remove it`
 
 // unescape resolves the escapes in one half of a line.
 func unescape(s string) (string, string) {
@@ -180,6 +185,9 @@ func unescape(s string) (string, string) {
 			if n == 0 {
 				return "", `\u is not followed by four hexadecimal digits`
 			}
+			if utf16.IsSurrogate(r) {
+				return "", halfCharacter
+			}
 			out.WriteRune(r)
 			i += n - 2
 		default:
@@ -202,7 +210,6 @@ func unicodeEscape(s string) (rune, int) {
 				return r, 12
 			}
 		}
-		return utf8.RuneError, 6
 	}
 	return one, 6
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"ottla/internal/textfile"
 )
 
 func TestProperties(t *testing.T) {
@@ -32,8 +34,8 @@ func TestProperties(t *testing.T) {
 		{"escapes in names", `a\ b\=c\:d=1`, `1 "a b=c:d"="1"`},
 		{"unicode", `a=\u00e4\u20AC` + "ö€", `1 "a"="ä€ö€"`},
 		{"surrogates", `a=\ud83d\ude00`, `1 "a"="😀"`},
-		{"half a surrogate", `a=\ud83dx`, `1 "a"="` + "\ufffd" + `x"`},
-		{"two halves that do not match", `a=\ud83d\u0041`, `1 "a"="` + "\ufffd" + `A"`},
+		{"Latin-1 in comments", "# Zo\xeb\n! \xff\\\na=ä", `3 "a"="ä"`},
+		{"the replacement character", `a=\ufffd`, `1 "a"="` + "\ufffd" + `"`},
 		{"the last one counts", "ab=1\nc=2\n\\u0061b=3", `2 "c"="2" 3 "ab"="3"`},
 		{"byte order mark", "\ufeffa=1", `1 "a"="1"`},
 		{"a name of escapes", `\=\==1`, `1 "=="="1"`},
@@ -59,6 +61,10 @@ func TestPropertiesRefused(t *testing.T) {
 		{"no name", "a=1\n = 2", `line 2: a name is missing before "= 2"`},
 		{"unicode cut short", `a=\u12`, `line 1: \u is not followed by four hexadecimal digits`},
 		{"unicode in a name", `\uzzzz=1`, `line 1: \u is not followed by four hexadecimal digits`},
+		{"half a surrogate", `a=\ud83dx`, "line 1: " + halfCharacter},
+		{"two halves that do not match", `a=\ud83d\u0041`, "line 1: " + halfCharacter},
+		{"Latin-1 in a value", "# \xe4\na=ä\nb=\xe4", "line 3: " + textfile.ErrNotUTF8.Error()},
+		{"Latin-1 in a continued line", "a=1\\\n#\xe4", "line 1: " + textfile.ErrNotUTF8.Error()},
 		{"too large", strings.Repeat("#", maxFileBytes+1), "the file has 1048577 bytes, more than 1048576"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

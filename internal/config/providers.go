@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -72,9 +73,9 @@ func (s *Sources) provided(option func(string) string, path, key string) (string
 	case "EnvVarConfigProvider":
 		return s.variable(key, cmp.Or(option("param.allowlist.pattern"), ".*"))
 	case "DirectoryConfigProvider":
-		return s.readWithin(filepath.Join(path, key), commaList(option("param.allowed.paths")))
+		return s.readWithin(filepath.Join(path, key), commaList(option("param.allowed.paths")), textfile.DecodeUnicode)
 	case "FileConfigProvider":
-		content, err := s.readWithin(path, commaList(option("param.allowed.paths")))
+		content, err := s.readWithin(path, commaList(option("param.allowed.paths")), textfile.Decode)
 		if err != nil {
 			return "", err
 		}
@@ -101,25 +102,28 @@ func (s *Sources) variable(name, allowlist string) (string, error) {
 	return value, nil
 }
 
-func (s *Sources) readWithin(file string, allowed []string) (string, error) {
+func (s *Sources) readWithin(file string, allowed []string, decode func([]byte) ([]byte, error)) (string, error) {
 	if len(allowed) > 0 && !slices.ContainsFunc(allowed, func(dir string) bool {
 		rest, err := filepath.Rel(dir, file)
 		return err == nil && filepath.IsLocal(rest)
 	}) {
 		return "", errors.New("the file is outside the provider's allowed.paths")
 	}
-	return s.read(file)
+	return s.read(file, decode)
 }
 
-func (s *Sources) read(file string) (string, error) {
+func (s *Sources) read(file string, decode func([]byte) ([]byte, error)) (string, error) {
 	if s.ReadFile == nil {
 		return "", errors.New("files cannot be read here")
 	}
 	content, err := s.ReadFile(file)
-	if err == nil {
-		content, err = textfile.Decode(content)
+	if err != nil {
+		return "", err
 	}
-	return string(content), err
+	if content, err = decode(content); err != nil {
+		return "", fmt.Errorf("%s: %w", file, err)
+	}
+	return string(content), nil
 }
 
 // checkLiteral refuses an altered value with a reference that Kafka would resolve. Its

@@ -1,7 +1,6 @@
 package manifest
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,10 +71,13 @@ func (s *Schema) resolve(sources Sources) error {
 	case slices.ContainsFunc(s.References, func(r Reference) bool { return r.Name == "" || r.Subject == "" || r.Version == 0 }):
 		return errors.New("a reference needs name, subject and version")
 	case s.File != "":
-		content, readErr := sources.read(s.File)
-		text, err := textfile.DecodeUnicode(content)
-		if err = cmp.Or(readErr, err); err != nil {
+		content, err := sources.read(s.File)
+		if err != nil {
 			return err
+		}
+		text, err := textfile.DecodeUnicode(content)
+		if err != nil {
+			return fmt.Errorf("%s: %w", s.File, err)
 		}
 		s.Schema = string(text)
 	}

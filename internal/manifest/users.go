@@ -61,7 +61,11 @@ func (u *User) readPassword(s Sources) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return textfile.Password(content)
+	password, err := textfile.Password(content)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", u.PasswordFile, err)
+	}
+	return password, nil
 }
 
 // credentials has the iterations of each mechanism of a user.

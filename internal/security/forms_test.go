@@ -3,6 +3,8 @@ package security
 import (
 	"encoding/binary"
 	"encoding/json"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -45,6 +47,12 @@ func TestFormsOfJAAS(t *testing.T) {
 	textforms.Check(t, "KafkaServer {\n// users\nPlainLoginModule required\nuser_a=\"ä\";\n};\n", "map[user_a:ä]", func(content []byte) (any, error) {
 		return readJAASFile(envWith(content).ReadFile, "f", nil, Plain, "KafkaServer")
 	})
+	for user, want := range map[string]string{`a="ä"`: "map[user_a:ä] <nil>", "a=\"\xe4\"": "line 3: ", "\xe4=a": "not UTF-8"} {
+		text := "KafkaServer {\n// Zo\xeb\nPlainLoginModule required /* \xff */ user_" + user + ";\n};"
+		if got := fmt.Sprint(readJAASFile(envWith([]byte(text)).ReadFile, "f", nil, Plain, "KafkaServer")); !strings.Contains(got, want) {
+			t.Errorf("%q: %q, want %q", user, got, want)
+		}
+	}
 }
 
 func TestFormsOfKeySetsAndTokens(t *testing.T) {

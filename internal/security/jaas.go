@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"ottla/internal/config"
 	"ottla/internal/textfile"
@@ -121,9 +122,15 @@ func parseJAASFile(text string) (map[string][]module, error) {
 			return nil, errors.New("two sections have the same name")
 		}
 		for !s.take("}") {
+			line := 1 + strings.Count(text[:len(text)-len(s.rest)], "\n")
 			m, err := s.module()
 			if err != nil {
 				return nil, err
+			}
+			for option, value := range m.options {
+				if !utf8.ValidString(option + "=" + value) {
+					return nil, fmt.Errorf("line %d: in the login module that begins here, %w", line, textfile.ErrNotUTF8)
+				}
 			}
 			sections[name] = append(sections[name], m)
 		}

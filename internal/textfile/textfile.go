@@ -17,7 +17,7 @@ import (
 const byteOrderMark = "\ufeff"
 
 // Decode converts UTF-16 to UTF-8, drops byte order marks and ends lines with LF. Other bytes
-// that are not UTF-8 stay: they may be a password, or in a comment.
+// that are not UTF-8 stay, for a parser that allows them in comments.
 func Decode(content []byte) ([]byte, error) {
 	text, _, err := transform.Bytes(newDecoder(), content)
 	if err != nil {
@@ -49,26 +49,9 @@ func DecodeUnicode(content []byte) ([]byte, error) {
 	return text, err
 }
 
-// DecodeProperties is Decode for Java's properties. A line that is not UTF-8 is ISO 8859-1,
-// as in Java. Each line counts alone, so that a comment cannot change a password.
-func DecodeProperties(content []byte) ([]byte, error) {
-	text, err := Decode(content)
-	var out []byte
-	for line := range bytes.Lines(text) {
-		if utf8.Valid(line) {
-			out = append(out, line...)
-			continue
-		}
-		for _, c := range line {
-			out = utf8.AppendRune(out, rune(c))
-		}
-	}
-	return out, err
-}
-
 // Password returns the text of a password file without the line ends around it.
 func Password(content []byte) (string, error) {
-	text, err := Decode(content)
+	text, err := DecodeUnicode(content)
 	return string(bytes.Trim(text, "\r\n")), err
 }
 

@@ -31,7 +31,6 @@ func TestDecode(t *testing.T) {
 		{Decode, "\xfe\xff\xde\x00\xde\x00", "", "line 1: the text begins as UTF-16, but has half a character"},
 		{Decode, "\xff\xfe", "", ""},
 		{DecodeUnicode, "ä\n\xe4", "", "line 2: the text is not UTF-8"},
-		{DecodeProperties, "ä\n\xe4", "ä\nä", ""},
 	} {
 		got, err := c.decode([]byte(c.in))
 		if string(got) != c.want || (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
