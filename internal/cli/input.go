@@ -151,11 +151,15 @@ func (in *input) nextLine(lines *checkedLines) ([]byte, error) {
 			}
 			continue
 		case bytes.IndexByte(line, 0) >= 0:
-			in.warn(in.line, "NUL bytes are sent as they are. If the text is UTF-16, save it as UTF-8. For binary data, "+keep)
+			in.warn(in.line, "NUL bytes are sent as they are. If the text is UTF-16 or UTF-32, save it as UTF-8. For binary data, "+keep)
 		case bytes.IndexByte(line, '\r') >= 0:
 			in.warn(in.line, "a CR without LF does not end a record. To split records there, give -D '\\r'")
 		case in.key == nil && !bytes.Contains(line, []byte(in.keyDelimiter)):
 			in.warn(in.line, "a line without the delimiter of -K gets a null key")
+		case !in.parser.EncodesValue && !utf8.Valid(line):
+			if _, known := binaryFileOf(line); !known { // checkedLines has named that
+				in.warn(in.line, client.NotUTF8Warning+". For binary data, "+keep)
+			}
 		}
 		return line, err
 	}

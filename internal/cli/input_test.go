@@ -154,12 +154,22 @@ func TestInputDoesNotWaitAfterAWholeLine(t *testing.T) {
 func TestInputWarnsOnce(t *testing.T) {
 	for input, want := range map[string]string{
 		"a,\n\n\n": "line 2: blank lines", "a,\nb\x00\n\x00": "UTF-16", "a\rb\r": "a CR without LF", "a;1\nb;2\n": "null key",
-		`[{"a":1},{"a":2}]`: "array is one record", "\x1f\x8b\x08,": "gzip",
+		`[{"a":1},{"a":2}]`: "array is one record", "\x1f\x8b\x08,": "gzip", "a,ä\nb,\xe4\nc,\xe4": "line 2: bytes that are not UTF-8",
 	} {
 		var notes []string
 		_, err := readInput(t, input, inputOptions{keyDelimiter: ",", notef: func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }})
 		if err != nil || len(notes) != 1 || !strings.Contains(notes[0], want) {
 			t.Errorf("%q: %q, %v", input, notes, err)
+		}
+	}
+}
+
+func TestInputWarnsOfBytesInEnvelopesUnlessTheyWereConsumed(t *testing.T) {
+	for input, want := range map[string]int{"{\"payload\":\"\xe4\"}": 1, "{\"offset\":0,\"payload\":\"\xe4\"}": 0, `{"payload":"ä"}`: 0} {
+		notes := 0
+		got, err := readInput(t, input, inputOptions{envelopes: true, notef: func(string, ...any) { notes++ }})
+		if len(got) != 1 || notes != want {
+			t.Errorf("%q: %q, %v, with %d warnings", input, got, err, notes)
 		}
 	}
 }

@@ -28,6 +28,9 @@ var envelopeFields = []string{
 	"value_size", // rpk --meta-only
 }
 
+// NotUTF8Warning is for input that may be binary data, or text in a code page.
+const NotUTF8Warning = "bytes that are not UTF-8 are sent as they are. If they are text, perhaps Latin-1 or Windows-1252, save it as UTF-8"
+
 // EnvelopeParser reads records from the JSON of consume -J, kcat -J, the console's download
 // and rpk topic consume. docs/input.md has the formats.
 type EnvelopeParser struct {
@@ -77,7 +80,7 @@ func (p *EnvelopeParser) Parse(v textfile.Value) (*kgo.Record, error) {
 	format := formatOf(o)
 	value, errValue := eitherField(o, "payload", "value")
 	timestamp, errTime := eitherField(o, "ts", "timestamp")
-	if err := cmp.Or(errValue, errTime, checkOrigin(o), checkComplete(o, format)); err != nil {
+	if err := cmp.Or(errValue, errTime, checkOrigin(o), checkComplete(o, format), p.checkUnicode(o, format)); err != nil {
 		return nil, err
 	}
 	r := &kgo.Record{}
@@ -110,6 +113,19 @@ func (p *EnvelopeParser) Parse(v textfile.Value) (*kgo.Record, error) {
 		r.Timestamp, err = parseTimestamp(timestamp)
 	}
 	return r, err
+}
+
+// checkUnicode allows bytes that are not UTF-8 only in kcat's format, which has binary data so.
+// A record without an offset was not consumed, so its bytes are more likely text in a code page.
+func (p *EnvelopeParser) checkUnicode(o textfile.Object, format envelopeFormat) error {
+	switch {
+	case utf8.Valid(o.Raw):
+	case format != kcatEnvelope:
+		return o.Errorf(`%w; if it is binary data, give it in "key_base64" or "value_base64"`, textfile.ErrNotUTF8)
+	case o.Field("offset").Missing():
+		p.Warn(o.Line, NotUTF8Warning)
+	}
+	return nil
 }
 
 // explainEnvelope adds the remedy for JSON that is no envelope at all.

@@ -125,6 +125,7 @@ func TestEnvelopesThatAreRefused(t *testing.T) {
 		{`{"payload":1,"payload":null}`, "given twice"},
 		{`{"payload":1,"value":2}`, "either"},
 		{`{"payload":"\ud83d"}`, "half a character"},
+		{"\n{\"value\":\"Zo\xeb\"}", "line 2: the text is not UTF-8"},
 		{`{"payload":1,"partition":"x"}`, "partition: expected a whole number"},
 		{`{"payload":1,"ts":"today"}`, "ts: expected milliseconds"},
 		{`{"payload":1,"ts":1798356354409000}`, "not between"},
