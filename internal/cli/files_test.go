@@ -33,7 +33,7 @@ func TestFormsOfFiles(t *testing.T) {
 	records := func(o inputOptions) func([]byte) (any, error) {
 		return func(b []byte) (any, error) { return readInput(t, string(b), o) }
 	}
-	offsets := func(b []byte) (any, error) { return importOffsets(b, "g") }
+	offsets := func(b []byte) (any, error) { return importOffsets(b, "g", t.Logf) }
 	pair, _ := security.NewAuthority("ca", time.Now(), time.Now())
 	for _, c := range []struct {
 		name, clean, want string
@@ -82,6 +82,9 @@ func TestMistakesInFiles(t *testing.T) {
 		{reassign, "f", "{}\n{}", "line 2: more text"},
 		{"group reset-offsets g --from-file f", "f", "\nt;0;1.234", `f: line 2: "1.234" is not an offset`},
 		{"topic list -F f", "f", "batch.size=1\nbootstrap.server=x", "f: line 2: an unknown property is ignored; did you mean bootstrap.servers?"},
+		{"group reset-offsets g --from-file f", "f", "t,5.0\nt,1,x", "line 1 is skipped as a title"},
+		{"group reset-offsets g --from-file f", "f", "t,0,5\nt,0,5\nt,0,6\nt,1,x", "replaces the offset 5"},
+		{"group reset-offsets g --from-file f", "f", "g,t,0,5\n\xe4,t,0,6\nt,1,x", "f: line 2: the text is not UTF-8"},
 		{"user create a --password-file f", "f", "p\xe4ssword", "f: line 1: the text is not UTF-8"},
 		{"topic list -F f", "f", "# \xe4\nclient.id=\xe4", "f: line 2: the text is not UTF-8"},
 		{"topic list -F f", "f", "sasl.pasword=x", "did you mean sasl.password?"},

@@ -136,8 +136,9 @@ func exportOffsets(w io.Writer, changes []client.OffsetChange) {
 
 // importOffsets parses the lines that Kafka's tool exports: "topic,partition,offset"
 // or "group,topic,partition,offset". It skips lines of other groups.
-func importOffsets(content []byte, group string) (map[client.Partition]int64, error) {
-	rows, err := textfile.ParseCSV(content, []string{"topic", "partition", "offset"}, []string{"group", "topic", "partition", "offset"})
+func importOffsets(content []byte, group string, notef func(string, ...any)) (map[client.Partition]int64, error) {
+	skipped := func(line int) { notef("ottla: line %d is skipped as a title: it is not topic,partition,offset", line) }
+	rows, err := textfile.ParseCSV(content, skipped, []string{"topic", "partition", "offset"}, []string{"group", "topic", "partition", "offset"})
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +159,11 @@ func importOffsets(content []byte, group string) (map[client.Partition]int64, er
 		if err != nil || offset < 0 {
 			return nil, fmt.Errorf("line %d: %q is not an offset; write all its digits and nothing else", row.Line, row.Cells["offset"])
 		}
-		offsets[client.Partition{Topic: row.Cells["topic"], Number: int32(number)}] = offset
+		partition := client.Partition{Topic: row.Cells["topic"], Number: int32(number)}
+		if earlier, twice := offsets[partition]; twice && earlier != offset {
+			notef("ottla: line %d replaces the offset %d, which an earlier line gives for %s", row.Line, earlier, partition)
+		}
+		offsets[partition] = offset
 	}
 	if len(offsets) == 0 {
 		return nil, fmt.Errorf("no offsets of group %s", group)
@@ -188,7 +193,9 @@ func (f *resetFlags) reset(a *App, group string) (*client.OffsetReset, error) {
 	case f.fromFile != "" && (scoped || f.allTopics):
 		return nil, errors.New("--from-file names the partitions: it excludes --topic and --all-topics")
 	case f.fromFile != "":
-		r.Fixed, err = parseFile(a.Streams, f.fromFile, func(content []byte) (map[client.Partition]int64, error) { return importOffsets(content, group) })
+		r.Fixed, err = parseFile(a.Streams, f.fromFile, func(content []byte) (map[client.Partition]int64, error) {
+			return importOffsets(content, group, a.Notef)
+		})
 		return r, err
 	case scoped == f.allTopics:
 		return nil, errors.New("give --topic or --all-topics")

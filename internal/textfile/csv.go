@@ -17,10 +17,11 @@ type Row struct {
 }
 
 // ParseCSV reads a table whose rows have numbers, separated by commas, semicolons or tabs. It
-// skips empty rows and a title. A header gives the order of the columns. Without one, a row
-// has the layout of its length. The first layout has the required columns, the last has all.
-func ParseCSV(content []byte, layouts ...[]string) (rows []Row, _ error) {
-	text, err := Decode(content)
+// skips empty rows. It also skips a title, and tells skipped of each such line, which may be a
+// broken row. A header gives the order of the columns. Without one, a row has the layout of its
+// length. The first layout has the required columns, the last has all.
+func ParseCSV(content []byte, skipped func(line int), layouts ...[]string) (rows []Row, _ error) {
+	text, err := DecodeUnicode(content)
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +45,9 @@ func ParseCSV(content []byte, layouts ...[]string) (rows []Row, _ error) {
 			return nil, atLine(line, err)
 		case header != nil:
 			layouts, began = [][]string{header}, true
-		case len(cells) == 0, !began && len(cells) < len(required) && isTitle(cells):
+		case len(cells) == 0:
+		case !began && len(cells) < len(required) && isTitle(cells):
+			skipped(line)
 		case i < 0:
 			return nil, fmt.Errorf("line %d is not %s", line, strings.Join(layouts[0], string(r.Comma)))
 		default:
@@ -59,7 +62,8 @@ func ParseCSV(content []byte, layouts ...[]string) (rows []Row, _ error) {
 
 const separators = ",;\t"
 
-// separator returns the one that splits most lines into enough columns.
+// separator returns the one that splits most lines into enough columns. A wrong one cannot go
+// unnoticed: a line that it does not split is refused, or is reported as a title.
 func separator(text []byte, columns int) rune {
 	best, most := ',', 0
 	for _, c := range separators {

@@ -109,7 +109,7 @@ func TestCSV(t *testing.T) {
 		"name,id,id":             "id is given twice",
 		"name,,id":               "size is missing",
 	} {
-		if got := fmt.Sprint(ParseCSV([]byte(in), []string{"name", "id", "size"})); !strings.Contains(got, want) {
+		if got := fmt.Sprint(ParseCSV([]byte(in), func(int) {}, []string{"name", "id", "size"})); !strings.Contains(got, want) {
 			t.Errorf("%q: %s, want %s", in, got, want)
 		}
 	}
