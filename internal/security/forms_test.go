@@ -53,6 +53,10 @@ func TestFormsOfJAAS(t *testing.T) {
 			t.Errorf("%q: %q, want %q", user, got, want)
 		}
 	}
+	stored := "KafkaServer { PlainLoginModule required user_a=\"\xe4\"; };\nKafkaClient { Krb5LoginModule required keyTab=\"\xe4\"; };"
+	if got, err := readJAASFile(envWith([]byte(stored)).ReadFile, "f", nil, GSSAPI, "KafkaClient"); err != nil || got["keyTab"] != "\xe4" {
+		t.Errorf("the login of a mirror: %q, %v", got, err)
+	}
 }
 
 func TestFormsOfKeySetsAndTokens(t *testing.T) {

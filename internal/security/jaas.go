@@ -1,6 +1,7 @@
 package security
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -18,6 +19,7 @@ import (
 type module struct {
 	class   string
 	options map[string]string
+	line    int // where it begins in a file
 }
 
 // loginModules are the ends of the class names, by mechanism.
@@ -68,10 +70,21 @@ func readJAASFile(read readFile, file string, java map[string]config.Secret, mec
 	first := slices.IndexFunc(names, func(name string) bool { return sections[name] != nil })
 	for _, m := range sections[names[max(first, 0)]] {
 		if strings.HasSuffix(m.class, loginModules[mechanism]) {
-			return m.options, m.expand(java)
+			return m.options, cmp.Or(m.checkUnicode(mechanism), m.expand(java))
 		}
 	}
 	return nil, err
+}
+
+// checkUnicode refuses names and passwords in a code page. The options of Kerberos are bytes,
+// as in a keytab, and the stored login of a mirror may have them.
+func (m module) checkUnicode(mechanism string) error {
+	for option, value := range m.options {
+		if mechanism != GSSAPI && !utf8.ValidString(option+"="+value) {
+			return fmt.Errorf("line %d: in the login module that begins here, %w", m.line, textfile.ErrNotUTF8)
+		}
+	}
+	return nil
 }
 
 // expand replaces ${name} in the values by Java's system properties. Java does so in a
@@ -127,11 +140,7 @@ func parseJAASFile(text string) (map[string][]module, error) {
 			if err != nil {
 				return nil, err
 			}
-			for option, value := range m.options {
-				if !utf8.ValidString(option + "=" + value) {
-					return nil, fmt.Errorf("line %d: in the login module that begins here, %w", line, textfile.ErrNotUTF8)
-				}
-			}
+			m.line = line
 			sections[name] = append(sections[name], m)
 		}
 		s.take(";")
@@ -150,7 +159,7 @@ func (s *scanner) module() (module, error) {
 	if !slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, strings.ToLower(flag)) {
 		return module{}, errors.New(`a login module must begin with its class and the word "required"`)
 	}
-	m := module{class, map[string]string{}}
+	m := module{class: class, options: map[string]string{}}
 	for !s.take(";") {
 		if s.rest == "" {
 			return module{}, errors.New("a login module must end with a semicolon")
