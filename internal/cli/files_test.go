@@ -85,6 +85,7 @@ func TestMistakesInFiles(t *testing.T) {
 		{"group reset-offsets g --from-file f", "f", "t,5.0\nt,1,x", "line 1 is skipped as a title"},
 		{"group reset-offsets g --from-file f", "f", "t,0,5\nt,0,5\nt,0,6\nt,1,x", "replaces the offset 5"},
 		{"group reset-offsets g --from-file f", "f", "g,t,0,5\n\xe4,t,0,6\nt,1,x", "f: line 2: the text is not UTF-8"},
+		{"topic list -F f", "f", "client.id=\"a\"\nbatch.size=1\nbootstrap.server=x", "f: line 1: the quotes are part of the value"},
 		{"user create a --password-file f", "f", "p\xe4ssword", "f: line 1: the text is not UTF-8"},
 		{"topic list -F f", "f", "# \xe4\nclient.id=\xe4", "f: line 2: the text is not UTF-8"},
 		{"topic list -F f", "f", "sasl.pasword=x", "did you mean sasl.password?"},

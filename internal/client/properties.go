@@ -175,6 +175,9 @@ func (p Properties) Load(content string, sources config.Sources) (warnings []str
 			if err := p.Set(name + "=" + e.Value); err != nil {
 				return warnings, fmt.Errorf("line %d: %w", e.Line, err)
 			}
+			if e.Quoted() {
+				warnings = append(warnings, fmt.Sprintf("line %d: %s", e.Line, config.QuotesWarning))
+			}
 		case isOtherProperty(e.Name):
 		default: // the name is not quoted: it may be the rest of a secret in the line above
 			warnings = append(warnings, fmt.Sprintf("line %d: an unknown property is ignored%s", e.Line, suggestProperty(e.Name)))

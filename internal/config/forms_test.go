@@ -48,3 +48,10 @@ func TestFormsOfFiles(t *testing.T) {
 		})
 	}
 }
+
+func TestQuotesAroundAValueGetAWarning(t *testing.T) {
+	l, fail := fromFile(FromFile, "f", "a=\"\nb=\"x\" \nc=\"x\",\"y\"\nd=x=\"y\"")
+	if want := "f:2: " + QuotesWarning; fail != nil || len(l.warnings) != 1 || l.warnings[0] != want {
+		t.Errorf("%q, %v; want %s", l.warnings, fail, want)
+	}
+}

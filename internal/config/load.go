@@ -223,6 +223,9 @@ func fromFile(origin Origin, name, content string) (layer, *Error) {
 	}
 	for _, p := range all {
 		l.add(p.Name, p.Value, fmt.Sprintf("%s:%d", name, p.Line))
+		if p.Quoted() {
+			l.warnings = append(l.warnings, fmt.Sprintf("%s:%d: %s", name, p.Line, QuotesWarning))
+		}
 		if p.Replaces > 0 {
 			l.warnings = append(l.warnings, fmt.Sprintf("%s is set twice in %s; line %d replaces line %d", p.Name, name, p.Line, p.Replaces))
 		}

@@ -21,6 +21,15 @@ type Property struct {
 	Replaces    int // line of an earlier entry with this name, 0 for none
 }
 
+// QuotesWarning explains a value in double quotes, which other formats would strip.
+const QuotesWarning = "the quotes are part of the value, as in Java; remove them unless you mean that"
+
+// Quoted reports whether the value deserves QuotesWarning.
+func (p Property) Quoted() bool {
+	value := trim(p.Value)
+	return strings.Count(value, `"`) == 2 && value[0] == '"' && value[len(value)-1] == '"'
+}
+
 // ParseProperties parses Java's properties format: lines "name=value",
 // "name:value" or "name value", comments after # or !, a backslash at the end
 // of a line to continue it, and the escapes \t \n \r \f \uXXXX. Any other
