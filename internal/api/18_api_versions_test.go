@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"strings"
 	"testing"
 
@@ -43,7 +44,7 @@ func clusterImage(t *testing.T) *metadata.Image {
 // askVersions sends ApiVersions through its row of the Table.
 func askVersions(t *testing.T, version int16, body []byte, session *Session) (*kmsg.ApiVersionsResponse, error) {
 	t.Helper()
-	h := &Handler{ClusterID: "c", Static: &config.Broker{NodeID: 1}, Controller: imageOnly{image: clusterImage(t)}}
+	h := &Handler{Log: slog.New(slog.DiscardHandler), ClusterID: "c", Static: &config.Broker{NodeID: 1}, Controller: imageOnly{image: clusterImage(t)}}
 	r := &Request{Header: protocol.RequestHeader{Key: 18, Version: version}, Body: body, Session: session}
 	reply, err := find(18).Handle(h, context.Background(), r)
 	if err != nil {

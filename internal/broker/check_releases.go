@@ -56,7 +56,7 @@ func (n *Node) checkReleaseOf(ctx context.Context, b *metadata.Broker) error {
 	}
 	conn, err := interbroker.Open(ctx, dial, net.JoinHostPort(listener.Host, strconv.Itoa(int(listener.Port))), "ottla")
 	if err != nil {
-		return nil //nolint:nilerr // it may be stopped, as in an upgrade of all nodes at once
+		return nil // it may be stopped, as in an upgrade of all nodes at once
 	}
 	defer conn.Close()
 	return release.CheckBroker(ctx, conn, b.ID)

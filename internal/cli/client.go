@@ -228,7 +228,7 @@ func (l *link) ping(ctx context.Context, cl *kgo.Client, servers []string) error
 	defer cancel()
 	err := cl.Ping(ctx)
 	if err == nil {
-		return client.CheckRelease(ctx, cl)
+		return release.CheckCluster(ctx, cl)
 	}
 	reason := client.Explain(err)
 	var op *net.OpError

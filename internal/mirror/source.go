@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -18,6 +19,7 @@ import (
 	"ottla/internal/dial"
 	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
+	"ottla/internal/release"
 	"ottla/internal/security"
 )
 
@@ -39,6 +41,8 @@ type source struct {
 	login string
 	// madeAt is a time of Host.Elapsed.
 	madeAt time.Duration
+	// releaseChecked is set once the source has passed checkRelease.
+	releaseChecked atomic.Bool
 }
 
 // sourceLife is how long a client is used. franz-go never forgets the coordinator of a group, so the
@@ -144,7 +148,7 @@ func (s *source) unreachable(err error) error {
 
 var errOtherCluster = errors.New("another cluster answers at the source's address")
 
-// metadata describes topics by name, and all for nil. It refuses another cluster.
+// metadata describes topics by name, and all for nil. It refuses another cluster, and a release that is too old.
 func (s *source) metadata(ctx context.Context, names []string) (cluster string, _ map[string]*kmsg.MetadataResponseTopic, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -162,6 +166,9 @@ func (s *source) metadata(ctx context.Context, names []string) (cluster string, 
 	if cluster, err = s.checkCluster(resp); err != nil {
 		return "", nil, err
 	}
+	if err := s.checkRelease(ctx); err != nil {
+		return "", nil, err
+	}
 	topics := map[string]*kmsg.MetadataResponseTopic{}
 	for i, t := range resp.Topics {
 		if t.Topic != nil {
@@ -169,6 +176,17 @@ func (s *source) metadata(ctx context.Context, names []string) (cluster string, 
 		}
 	}
 	return cluster, topics, nil
+}
+
+func (s *source) checkRelease(ctx context.Context) error {
+	if s.releaseChecked.Load() {
+		return nil
+	}
+	if err := release.CheckCluster(ctx, s.Client); err != nil {
+		return fmt.Errorf("in the source at %s, %w", s.from[0], err)
+	}
+	s.releaseChecked.Store(true)
+	return nil
 }
 
 // checkCluster returns the id of the cluster that has answered.

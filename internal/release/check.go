@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/protocol"
@@ -20,12 +21,16 @@ const timeout = 2 * time.Second
 //
 // One answer is enough if it comes from this release, whose nodes refuse older ones, or from Apache Kafka.
 // Beside the previous release all brokers are asked, because the upgrade to it may be unfinished.
-func CheckCluster(ctx context.Context, anyBroker kmsg.Requestor, broker func(id int32) kmsg.Requestor) error {
+func CheckCluster(ctx context.Context, cl *kgo.Client) error {
+	return checkCluster(ctx, cl, func(id int32) kmsg.Requestor { return cl.Broker(int(id)) })
+}
+
+func checkCluster(ctx context.Context, anyBroker kmsg.Requestor, broker func(id int32) kmsg.Requestor) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	cluster, err := describeCluster(ctx, anyBroker)
 	if err != nil || tellsRelease(cluster) || programOf(ctx, broker(cluster.ControllerID), cluster.ControllerID, cluster) == unknown {
-		return nil //nolint:nilerr // see above
+		return nil
 	}
 	errs := make([]error, len(cluster.Brokers))
 	var asking sync.WaitGroup
@@ -40,7 +45,7 @@ func CheckCluster(ctx context.Context, anyBroker kmsg.Requestor, broker func(id 
 func CheckBroker(ctx context.Context, broker kmsg.Requestor, id int32) error {
 	cluster, err := describeCluster(ctx, broker)
 	if err != nil || tellsRelease(cluster) {
-		return nil //nolint:nilerr // as in CheckCluster
+		return nil //nolint:nilerr // as CheckCluster says
 	}
 	return check(ctx, broker, id, cluster)
 }

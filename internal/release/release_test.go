@@ -103,10 +103,10 @@ func TestCheckCluster(t *testing.T) {
 		"no answer is left to the caller": {minors: []int{down, 7}, rights: true},
 	} {
 		cluster := &fakeCluster{minors: c.minors, rights: c.rights}
-		err := CheckCluster(t.Context(), fakeBroker{cluster, 0}, func(id int32) kmsg.Requestor { return fakeBroker{cluster, id} })
+		err := checkCluster(t.Context(), fakeBroker{cluster, 0}, func(id int32) kmsg.Requestor { return fakeBroker{cluster, id} })
 		var old []int32
 		if err != nil {
-			for _, one := range err.(interface{ Unwrap() []error }).Unwrap() { //nolint:errorlint // the joined errors themselves
+			for _, one := range err.(interface{ Unwrap() []error }).Unwrap() {
 				refusal, _ := errors.AsType[*TooOldError](one)
 				old = append(old, refusal.Node)
 			}

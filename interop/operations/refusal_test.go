@@ -42,6 +42,10 @@ func TestOlderReleaseIsRefused(t *testing.T) {
 	first.installed, second.installed = present, present
 	c.start(first, second)
 	third.wantRefusal(old, refusalOf(third), false)
+	c.wantOutput("INVALID_REQUEST", old, "topic", "delete", "orders", "--execute", "-b", first.addr)
+	if !strings.Contains(first.process.Log(), "a command was refused") {
+		t.Error("the node does not say why it refuses the command")
+	}
 	third.installed = present
 	c.start(third)
 	first.run("ottla cluster health --wait")
