@@ -1,7 +1,6 @@
 package raft
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,7 +77,7 @@ func (t *Transport) Bootstrap(ctx context.Context, clusterID string, dir metadat
 		if errors.Is(missing, errOldKafka) {
 			return BootstrapResult{}, missing
 		}
-		if err := cmp.Or(onlyTooOld(missing), t.checkCluster(answers)); err != nil {
+		if err := t.checkCluster(answers); err != nil {
 			return BootstrapResult{}, err
 		}
 		founding = founding && !slices.ContainsFunc(answers, func(w handshakeResponse) bool { return w.Snapshot != nil })
@@ -190,8 +189,8 @@ func (t *Transport) handshakeOnce(ctx context.Context, addr string) (handshakeRe
 	return t.handshake(ctx, conn, handshakeRequest{})
 }
 
-// inquire is the handshake of a broker, which sends only Kafka's requests until it knows that Ottla answers.
-// DescribeCluster gives the cluster id, unless the broker has one. A probe gives the rest, except the release.
+// inquire is the handshake of a broker, which sends only Kafka's requests.
+// DescribeCluster gives the cluster id, unless the broker has one. A probe gives the rest.
 func (t *Transport) inquire(ctx context.Context, conn *interbroker.Conn) (w handshakeResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, t.o.RequestTimeout)
 	defer cancel()
@@ -222,9 +221,6 @@ func (t *Transport) inquire(ctx context.Context, conn *interbroker.Conn) (w hand
 	default:
 		w.Snapshot = &SnapshotID{p.SnapshotID.EndOffset, p.SnapshotID.Epoch}
 		w.Generation = generationOf(w.Snapshot.EndOffset)
-		if _, err := t.handshake(ctx, conn, handshakeRequest{}); isTooOld(err) {
-			return w, err
-		}
 		return w, nil
 	}
 }

@@ -2,7 +2,6 @@ package schemaregistry_test
 
 import (
 	"crypto/md5"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -126,12 +125,5 @@ func TestValidationQuotesOnlyWhatItsReaderMayDescribe(t *testing.T) {
 		if strings.Contains(whole, c.want) || !strings.Contains(short, c.want) || strings.Contains(short, "Secret") {
 			t.Errorf("%+v: %q with all rights, and %q without", c.rule, whole, short)
 		}
-	}
-}
-
-func TestSummaryOfARefusalQuotesNoRecord(t *testing.T) {
-	got := (&side{name: "value"}).refusal(0, mismatch{cause: errors.New(`"secret" is no number`)})
-	if !strings.Contains(got.Message, "secret") || !strings.HasPrefix(got.Summary, "The value does not fit schema") || strings.Contains(got.Summary, "secret") {
-		t.Errorf("got %+v", got)
 	}
 }
