@@ -87,10 +87,6 @@ type journal struct {
 	frameBytes int
 	// rounds counts the rounds that could not use the file. A round of many logs counts several times.
 	rounds int64
-	// version is the version in the file's header.
-	version logfile.JournalVersion
-	// endOf has, for each version, the position after the last frame that needs it.
-	endOf [logfile.JournalV3 + 1]int64
 	// size is the number of bytes of the ring.
 	size int64
 	// end is the position after the last sealed frame. A position counts all bytes that the journal has

@@ -203,22 +203,15 @@ func (j *journal) free(bytes int64) (err error) {
 func (j *journal) moveStart(position int64) error {
 	j.mu.Lock()
 	writer := j.freeWriter()
-	frame, version := j.beginFrame(writer, logfile.FrameHeaderLen+logfile.OverlapLen)
-	w, err := j.seal(writer, frame, position, version)
+	frame := j.beginFrame(writer, logfile.FrameHeaderLen+logfile.OverlapLen)
+	w := j.seal(writer, frame, position)
 	j.mu.Unlock()
-	if err == nil {
-		err = j.write(w, nil)
-	}
-	if err != nil {
+	if err := j.write(w, nil); err != nil {
 		return err
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.start.Store(position)
 	j.noteUse()
-	version = j.version
-	for version > logfile.JournalV1 && j.endOf[version] <= position {
-		version--
-	}
-	return j.setVersion(version)
+	return nil
 }

@@ -74,30 +74,17 @@ func (j *journal) create() {
 	j.file, j.writers, j.id = file, writers, id
 	j.size, j.frameBytes = bytes-logfile.JournalBlock, logfile.PaddedLen(int(bytes/ringFrames))
 	j.origin, j.wanted, j.maxBytes = j.end, wanted, d.manager.options.JournalMaxBytes
-	j.version, j.latest = logfile.JournalV1, checkpoint{from: j.end, began: d.env.now()}
+	j.latest = checkpoint{from: j.end, began: d.env.now()}
 	j.fileBytes.Store(bytes)
 	j.durable.Store(j.end)
 }
 
-// setVersion rewrites the header. The file has a higher version only while it has a needed frame of
-// that version, so that an earlier release can replay it otherwise. The caller holds mu.
-func (j *journal) setVersion(version logfile.JournalVersion) error {
-	if version == j.version {
-		return nil
-	}
-	return j.writeHeader(version)
-}
-
-// writeHeader durably writes the header, with a version and the file's size. The caller holds mu.
-func (j *journal) writeHeader(version logfile.JournalVersion) error {
+// writeHeader durably writes the header, with the file's size. The caller holds mu.
+func (j *journal) writeHeader() error {
 	header := vfs.AlignedBuffer(logfile.JournalBlock)
-	j.id.PutHeader(header, version, j.fileBytes.Load())
+	j.id.PutHeader(header, j.fileBytes.Load())
 	j.dir.disk.Count(iosched.Journal, 1, logfile.JournalBlock)
-	err := j.writeAt(j.file, header, 0)
-	if err == nil {
-		j.version = version
-	}
-	return err
+	return j.writeAt(j.file, header, 0)
 }
 
 func (d *dir) writeEmptyJournal(flag int, id logfile.JournalID, bytes int64) (_ vfs.File, writers []frameWriter, _ error) {
@@ -106,12 +93,12 @@ func (d *dir) writeEmptyJournal(flag int, id logfile.JournalID, bytes int64) (_ 
 		return nil, nil, err
 	}
 	header := vfs.AlignedBuffer(logfile.JournalBlock)
-	id.PutHeader(header, logfile.JournalV1, 0)
+	id.PutHeader(header, 0)
 	_, err = f.WriteAt(header, 0) // a write of one block, so that a disk with larger blocks refuses now and not at the first frame
 	if err == nil {
 		err = d.writeZeros(f, logfile.JournalBlock, bytes, maxUrgency) // the rounds are slow until then
 	}
-	id.PutHeader(header, logfile.JournalV1, bytes)
+	id.PutHeader(header, bytes)
 	if err == nil {
 		_, err = f.WriteAt(header, 0)
 	}

@@ -106,14 +106,13 @@ func (w *frameWriter) newFrame(size int) []byte {
 	return w.buf[:logfile.FrameHeaderLen]
 }
 
-// beginFrame is newFrame for a frame that may be written beside earlier ones. It also returns the version
-// that this needs. The caller holds mu.
-func (j *journal) beginFrame(writer *frameWriter, size int) ([]byte, logfile.JournalVersion) {
+// beginFrame is newFrame for a frame that may be written beside earlier ones. The caller holds mu.
+func (j *journal) beginFrame(writer *frameWriter, size int) []byte {
 	frame := writer.newFrame(size)
 	if durable := j.durable.Load(); durable < j.end {
-		return logfile.Overlap{Previous: j.end, Durable: durable}.AppendTo(frame), logfile.JournalV3
+		return logfile.Overlap{Previous: j.end, Durable: durable}.AppendTo(frame)
 	}
-	return frame, logfile.JournalV1
+	return frame
 }
 
 // noteUse follows a change of start or end. The caller holds mu.
@@ -124,14 +123,10 @@ func (j *journal) noteUse() {
 }
 
 // seal gives a frame its place in the ring. The frame declares that all frames below start are obsolete.
-// version is the lowest version that can replay it. The caller holds mu, and must pass the result to write.
-func (j *journal) seal(writer *frameWriter, frame []byte, start int64, version logfile.JournalVersion) (*frameWrite, error) {
-	if err := j.setVersion(max(version, j.version)); err != nil {
-		return nil, err
-	}
+// The caller holds mu, and must pass the result to write.
+func (j *journal) seal(writer *frameWriter, frame []byte, start int64) *frameWrite {
 	position, _ := j.place(len(frame))
 	j.end = position + int64(logfile.PaddedLen(len(frame)))
-	j.endOf[version] = j.end
 	j.noteUse()
 	j.dir.disk.Count(iosched.Journal, 1, j.end-position)
 	j.last = &frameWrite{
@@ -140,7 +135,7 @@ func (j *journal) seal(writer *frameWriter, frame []byte, start int64, version l
 		previous: j.last, done: make(chan struct{}),
 	}
 	writer.last = j.last
-	return j.last, nil
+	return j.last
 }
 
 // write makes a sealed frame durable, and counts its jobs as flushed before the write ends.
@@ -175,11 +170,7 @@ func (j *journal) writeAlone(entries []byte) error {
 	}
 	writer := j.freeWriter()
 	frame := append(writer.newFrame(logfile.FrameHeaderLen+len(entries)), entries...)
-	w, err := j.seal(writer, frame, j.start.Load(), logfile.JournalV2)
-	if err != nil {
-		return err
-	}
-	return j.write(w, nil)
+	return j.write(j.seal(writer, frame, j.start.Load()), nil)
 }
 
 // writeAt makes blocks of the file durable.

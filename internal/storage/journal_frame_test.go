@@ -59,7 +59,7 @@ func TestFrameCountsOnlyAfterTheEarlierOnes(t *testing.T) {
 func TestRoundsGoOnWhileTheStartMoves(t *testing.T) {
 	withSpareDisk(t, func(r *journalRig) {
 		j, g, done := r.journal(), newGate(), make(chan error)
-		close(r.overtake(nil).open) // the header now has its version
+		close(r.overtake(nil).open)
 		r.wantFlushed(3)
 		<-time.After(time.Second)
 		r.fs.Add(vfs.Rule{Op: vfs.OpWrite, Path: logfile.JournalFile, Count: 1, Hook: g.hook})
@@ -80,20 +80,6 @@ func TestRoundsGoOnWhileTheStartMoves(t *testing.T) {
 			r.t.Error("the start has not moved")
 		}
 		r.powerLoss().want(0, "first", "a", "b", "c")
-	})
-}
-
-func TestVersion3OnlyWhileFramesOverlap(t *testing.T) {
-	withSpareDisk(t, func(r *journalRig) {
-		close(r.overtake(nil).open)
-		synctest.Wait()
-		during := r.headerVersion()
-		r.must(r.journal().checkpoint())
-		r.append(0, "alone")
-		r.wantFlushed(4)
-		if after := r.headerVersion(); during != logfile.JournalV3 || after != logfile.JournalV1 {
-			r.t.Errorf("the versions are %d and %d", during, after)
-		}
 	})
 }
 
@@ -173,7 +159,7 @@ func TestWorkBesideAFrameInFlight(t *testing.T) {
 func TestBudgetLimitsTheFramesInFlight(t *testing.T) {
 	for otherWork, want := range map[int64]int{0: iosched.MaxOverlap, 1 << 30: 1} {
 		withSpareDisk(t, func(r *journalRig) {
-			close(r.overtake(nil).open) // the header now has its version
+			close(r.overtake(nil).open)
 			<-time.After(time.Millisecond)
 			r.m.dirs[0].disk.Count(iosched.Roll, 0, otherWork)
 			g := newGate()

@@ -95,7 +95,7 @@ func (j *journal) grow() {
 	}
 	j.fileBytes.Store(to)
 	if !j.noSpace.Load() {
-		_ = j.writeHeader(j.version) // the dir is offline, or the next checkpoint removes the file
+		_ = j.writeHeader() // the dir is offline, or the next checkpoint removes the file
 	}
 }
 

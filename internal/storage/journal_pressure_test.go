@@ -35,10 +35,6 @@ func (r *journalRig) segmentSyncs(do func()) int {
 	return int(n.Load())
 }
 
-func (r *journalRig) headerVersion() logfile.JournalVersion {
-	return logfile.JournalVersion(must(vfs.ReadFile(r.lost(), journalPath))(r.t)[5])
-}
-
 func TestRoundOfManyLogsWaitsForTheJournal(t *testing.T) {
 	for name, prepare := range map[string]func(*journalRig){
 		"after a start":   func(*journalRig) {},
@@ -296,7 +292,7 @@ func TestTruncationsShareTheWritesOfTheirDir(t *testing.T) {
 	})
 	d.writing.Unlock()
 	truncations.Wait()
-	if frames.Load() != 2 || checkpoints.Load() != 1 { // the header, and one frame
+	if frames.Load() != 1 || checkpoints.Load() != 1 {
 		t.Errorf("%d writes of the journal, %d of checkpoints", frames.Load(), checkpoints.Load())
 	}
 	r.powerLoss().want(crowd-1, "first")
@@ -306,19 +302,6 @@ func TestTruncationsShareTheWritesOfTheirDir(t *testing.T) {
 func spinUntil(done func() bool) {
 	for !done() {
 		runtime.Gosched()
-	}
-}
-
-// An earlier release refuses version 2, so it must not outlast its frames.
-func TestJournalVersion(t *testing.T) {
-	r := newJournalRig(t, 2)
-	r.round("a")
-	before := r.headerVersion()
-	r.must(r.log(0).TruncateTo(1))
-	during := r.headerVersion()
-	r.must(r.journal().checkpoint())
-	if after := r.headerVersion(); before != logfile.JournalV1 || during != logfile.JournalV2 || after != logfile.JournalV1 {
-		t.Errorf("the versions are %d, %d and %d", before, during, after)
 	}
 }
 
@@ -332,8 +315,8 @@ func (r *journalRig) createEmpty(from, to int) {
 func TestNewLogsBeginInTheJournal(t *testing.T) {
 	r := newJournalRig(t, 0, withJournalOf(1<<20)).pace()
 	r.createEmpty(0, 3)
-	if n := r.syncs(func() { r.round("a"); r.round("b") }); n != 3 || r.headerVersion() != logfile.JournalV2 { // with the header
-		t.Errorf("two rounds of new logs took %d syncs, in version %d", n, r.headerVersion())
+	if n := r.syncs(func() { r.round("a"); r.round("b") }); n != 2 {
+		t.Errorf("two rounds of new logs took %d syncs", n)
 	}
 	check := func(disk *vfs.Mem) {
 		after := openJournalRig(t, disk)

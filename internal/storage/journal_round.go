@@ -18,8 +18,6 @@ type journalJob struct {
 	// bytes is 0 if the frames in flight have all records of the log.
 	bytes int
 	end   int64
-	// newFolder is true if a power loss may still take the folder of the log.
-	newFolder bool
 	// at is the place of its batches in the frame.
 	at int
 }
@@ -130,7 +128,7 @@ func (l *Log) beginJournalJob() (journalJob, bool) {
 	if l.durableUpToActive() && s.size > s.synced {
 		if file := s.file.TryAcquire(); file != nil {
 			entry := logfile.JournalEntry{PartitionKey: l.key(), TopicID: l.tp.TopicID, Segment: s.base, Pos: from}
-			return journalJob{log: l, segment: s, file: file, entry: entry, bytes: int(bytes), end: l.end, newFolder: l.flushState.newFolder}, true
+			return journalJob{log: l, segment: s, file: file, entry: entry, bytes: int(bytes), end: l.end}, true
 		}
 	}
 	l.flushing.Unlock()
@@ -213,19 +211,14 @@ func (j *journal) sealJobs(jobs []journalJob, now time.Time) sealedJobs {
 // could. The caller holds mu.
 func (j *journal) sealEntries(jobs []journalJob, size int) bool {
 	writer, position := j.freeWriter(), j.end
-	frame, version := j.beginFrame(writer, size)
+	frame := j.beginFrame(writer, size)
 	for i := range jobs {
 		frame = jobs[i].appendTo(frame)
-		if jobs[i].newFolder {
-			version = max(version, logfile.JournalV2)
-		}
 	}
 	if !j.copyBatches(jobs, frame) {
 		return false
 	}
-	if _, err := j.seal(writer, frame, j.start.Load(), version); err != nil {
-		return false
-	}
+	j.seal(writer, frame, j.start.Load())
 	j.used = true
 	for i := range jobs {
 		j.noteEntry(jobs[i].log, position)

@@ -22,17 +22,9 @@ const (
 	fileBytesAt   = 22
 )
 
-// JournalVersion says what a replay must understand.
-type JournalVersion uint16
-
-const (
-	// JournalV1 has entries for durable segments.
-	JournalV1 JournalVersion = 1 + iota
-	// JournalV2 may also have entries without batches, and entries of logs without a folder.
-	JournalV2
-	// JournalV3 may also have frames with an Overlap.
-	JournalV3
-)
+// JournalVersion says what a replay must understand. Version 2 has added entries without batches and entries of logs
+// without a folder, and version 3 frames with an Overlap. A replay reads the lower versions as this one.
+const JournalVersion = 3
 
 // ErrJournalVersion means that a later release wrote the journal.
 var ErrJournalVersion = errors.New("the journal has an unknown version; start and stop the release that wrote it")
@@ -54,8 +46,8 @@ type JournalEntry struct {
 // PutHeader writes the header to a block of zeros. The file must already have a durable size of at
 // least fileBytes. Two headers of a file differ only in their first sector, so one can replace the
 // other in place.
-func (id JournalID) PutHeader(block []byte, version JournalVersion, fileBytes int64) {
-	binary.BigEndian.PutUint16(block[4:], uint16(version))
+func (id JournalID) PutHeader(block []byte, fileBytes int64) {
+	binary.BigEndian.PutUint16(block[4:], JournalVersion)
 	copy(block[6:], id[:])
 	binary.BigEndian.PutUint64(block[fileBytesAt:], uint64(fileBytes))
 	binary.BigEndian.PutUint32(block, crc32.Checksum(block[4:JournalBlock], castagnoli))

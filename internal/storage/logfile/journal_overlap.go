@@ -23,7 +23,7 @@ const (
 	overlapMark = -1
 )
 
-// AppendTo appends the Overlap to a frame that has only its header. The frame then needs JournalV3.
+// AppendTo appends the Overlap to a frame that has only its header.
 func (o Overlap) AppendTo(frame []byte) []byte {
 	frame = kbin.AppendInt16(frame, overlapMark)
 	frame = kbin.AppendInt64(frame, o.Previous)

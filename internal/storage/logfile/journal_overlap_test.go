@@ -27,7 +27,7 @@ func TestReplayEndsAtAnUnfinishedWrite(t *testing.T) {
 		"the ring has wrapped":      {[]frame{{9, 7, 6, 6}, {4, 4, 4, 0}, {6, 6, 6, 6}}, []int64{6, 9}},
 	} {
 		id, blocks := JournalID{1}, [][]byte{make([]byte, JournalBlock)}
-		id.PutHeader(blocks[0], JournalV3, 0)
+		id.PutHeader(blocks[0], 0)
 		for _, f := range c.frames {
 			var entries []byte
 			if f.durable < f.previous {

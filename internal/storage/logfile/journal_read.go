@@ -169,7 +169,7 @@ func walkJournal(fsys vfs.FS, name string, choose frameChoice, visit func(Journa
 	case !headerOK && blank: // it has no frame, and may be unfinished
 	case !headerOK:
 		damage = r.corrupt(0, "the CRC of its header is wrong")
-	case !blank && JournalVersion(binary.BigEndian.Uint16(head[4:])) > JournalV3:
+	case !blank && binary.BigEndian.Uint16(head[4:]) > JournalVersion:
 		return fmt.Errorf("%s: %w", name, ErrJournalVersion)
 	case had > r.size: // as after a copy that was interrupted
 		damage = r.corrupt(r.size, fmt.Sprintf("it was cut short from %d bytes", had))

@@ -30,13 +30,13 @@ func frameOf(id JournalID, position, start int64, entries []byte) []byte {
 func TestJournalFormat(t *testing.T) {
 	const zeros = "000000000000000000000000000000"
 	id, header := JournalID{7}, make([]byte, JournalBlock)
-	id.PutHeader(header, JournalV1, 0)
+	id.PutHeader(header, 0)
 	e := JournalEntry{PartitionKey{"t", 2}, [16]byte{3}, 4, 5, []byte{6}}
 	entry := append(e.AppendHeader(nil, 1), 6)
 	frame := frameOf(id, 0x3000, 0x2000, entry)
 	body := unhex(t, "00000054"+"0000000000003000"+"0000000000002000"+"000174"+"00000002"+"03"+zeros+"0000000000000004"+"0000000000000005"+"0000000106")
 	want := append(binary.BigEndian.AppendUint32(id[:], crc32.Checksum(body, castagnoli)), body...)
-	if !bytes.Equal(bytes.TrimRight(frame, "\x00"), want) || !bytes.HasPrefix(header[4:], unhex(t, "000107"+zeros)) || len(entry) != JournalEntryLen("t", 1) {
+	if !bytes.Equal(bytes.TrimRight(frame, "\x00"), want) || !bytes.HasPrefix(header[4:], unhex(t, "000307"+zeros)) || len(entry) != JournalEntryLen("t", 1) {
 		t.Fatalf("header %x, frame %x", header[:22], frame[:len(want)])
 	}
 
@@ -44,7 +44,7 @@ func TestJournalFormat(t *testing.T) {
 	if got, err := journalOf(t, header, frame, obsolete, inRecord); err != nil || !reflect.DeepEqual(got, []JournalEntry{e}) {
 		t.Errorf("read %v, %v", got, err)
 	}
-	header[5] = byte(JournalV3 + 1)
+	header[5] = JournalVersion + 1
 	binary.BigEndian.PutUint32(header, crc32.Checksum(header[4:], castagnoli))
 	if _, err := journalOf(t, header, frame); !errors.Is(err, ErrJournalVersion) {
 		t.Errorf("a later version: %v", err)
@@ -58,7 +58,7 @@ func FuzzJournal(f *testing.F) {
 	f.Add((&JournalEntry{}).AppendHeader(append((&JournalEntry{}).AppendHeader(nil, 1), 6), 0))
 	f.Fuzz(func(t *testing.T, entries []byte) {
 		id, header := JournalID{7}, make([]byte, JournalBlock)
-		id.PutHeader(header, JournalV1, 0)
+		id.PutHeader(header, 0)
 		got, err := journalOf(t, header, frameOf(id, 0, 0, entries))
 		size := 0
 		for _, e := range got {

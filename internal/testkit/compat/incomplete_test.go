@@ -68,8 +68,8 @@ func TestIncompleteJournalV2(t *testing.T) {
 	eachFolder(t, "journals-v2", writeJournalV2, func(s *shell, m manifest) {
 		journal, err := os.ReadFile(filepath.Join(s.dir, "1", logfile.JournalFile))
 		check(s.t, err)
-		if version := logfile.JournalVersion(journal[5]); version != logfile.JournalV2 || !bytes.Contains(journal, []byte("obsolete")) {
-			s.t.Fatalf("the journal has version %d, or lacks the record of the deleted topic", version)
+		if !bytes.Contains(journal, []byte("obsolete")) {
+			s.t.Fatal("the journal lacks the record of the deleted topic")
 		}
 		startGolden(s, m, "")
 		s.must("c | produce again")
@@ -103,19 +103,23 @@ const overlapping = 24
 func TestIncompleteJournalV3(t *testing.T) {
 	t.Parallel()
 	eachFolder(t, "journals-v3", writeJournalV3, func(s *shell, m manifest) {
-		wantJournalV3(s, filepath.Join(s.dir, "1"))
+		wantOverlap(s, filepath.Join(s.dir, "1"))
 		startGolden(s, m, "")
 		s.expect("consume overlapping -e -f x", strings.Repeat("x", overlapping))
 		checkReplayed(s)
 	})
 }
 
-func wantJournalV3(s *shell, dir string) {
+func wantOverlap(s *shell, dir string) {
 	journal, err := os.ReadFile(filepath.Join(dir, logfile.JournalFile))
 	check(s.t, err)
-	if version := logfile.JournalVersion(journal[5]); version != logfile.JournalV3 {
-		s.t.Fatalf("the journal has version %d; write the folder on a slower disk, so that frames overlap", version)
+	id := journal[6:22]
+	for block := range slices.Chunk(journal, logfile.JournalBlock) {
+		if bytes.HasPrefix(block, id) && bytes.HasPrefix(block[logfile.FrameHeaderLen:], []byte{0xff, 0xff}) {
+			return
+		}
 	}
+	s.t.Fatal("no frame of the journal overlaps another; write the folder on a slower disk")
 }
 
 func writeJournalV3(s *shell, _ *manifest) {
@@ -130,7 +134,7 @@ func writeJournalV3(s *shell, _ *manifest) {
 	}))
 	s.must(fmt.Sprint("bench produce overlapping --raw -p 2 --records-per-batch 1 --duration 0 --records ", overlapping))
 	losePower(s, node)
-	wantJournalV3(s, dir)
+	wantOverlap(s, dir)
 }
 
 // bufferedPages is how many pages of 4 KiB a write buffer of ten holds, with room for an earlier record, before the
