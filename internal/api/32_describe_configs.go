@@ -171,8 +171,8 @@ func withUserSource(entries []config.Entry, s runas.Setting) []config.Entry {
 	return entries
 }
 
-// seesNotes is true for a request that names configs, and for the command ottla, whose earlier
-// releases look for the notes among the topic's own configs.
+// seesNotes is true for a request that names configs, and for the command ottla, which
+// looks for the notes among the topic's own configs.
 func (r *Request) seesNotes(resource *kmsg.DescribeConfigsRequestResource) bool {
 	return len(resource.ConfigNames) > 0 || r.isFromCommand()
 }

@@ -159,8 +159,8 @@ func (n *Node) clockWarnings() []health.Finding {
 	return n.wall.Status().Warnings(n.static.NodeID, n.env.Now())
 }
 
-// reportClocks returns the findings about clocks. It also names other nodes, because a released
-// client asks no dedicated controller.
+// reportClocks returns the findings about clocks. It also names other nodes, because a single
+// dedicated controller has nobody to compare its clock with.
 func (n *Node) reportClocks(far map[int32]int64) []health.Finding {
 	own := n.clockWarnings()
 	var others []health.Finding

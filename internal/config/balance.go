@@ -37,19 +37,19 @@ var balanceKeys = []Key{
 		"What the controller does about gone brokers and an uneven cluster. advise: health and console show its plan. heal: it replaces "+
 			"the replicas of a broker that is gone. full: it also fills new brokers, spreads partitions over racks, and evens out "+
 			"bytes and leaders' traffic. off: it makes no plan.",
-		oneOf("off", "advise", "heal", "full"), clusterWide, used, since("0.4.0")),
+		oneOf("off", "advise", "heal", "full"), clusterWide, used),
 	key("ottla.balance.heal.after.ms", Long, "900000",
 		"Milliseconds for which a broker must be down before it counts as gone.",
-		atLeast(1000), clusterWide, used, since("0.4.0")),
+		atLeast(1000), clusterWide, used),
 	key("ottla.balance.interval.ms", Long, "30000",
 		"Milliseconds between two reports of a broker's load, and between two plans. The waits of balancing are multiples of it.",
-		between(100, 3_600_000), clusterWide, used, since("0.4.0")),
+		between(100, 3_600_000), clusterWide, used),
 	key("ottla.balance.moves.max", Int, "5",
 		"Number of partitions that the controller moves at a time. A broker sends or receives at most two of them.",
-		between(1, 100), clusterWide, used, since("0.4.0")),
+		between(1, 100), clusterWide, used),
 	key(BalanceDiskPercent, Int, "85",
 		"How full a move that the controller or the command ottla plans may make a disk, in percent. With ottla.balance.mode=full, a fuller disk gives replicas away.",
-		between(1, 99), clusterWide, used, since("0.4.0")),
+		between(1, 99), clusterWide, used),
 }
 
 func (v *values) balance() Balance {

@@ -118,8 +118,6 @@ type Key struct {
 	Extension bool
 	// Since44 keys are unknown to Apache Kafka before 4.4.
 	Since44 bool
-	// Since is the release of Ottla that added a key which Kafka lacks and the cluster stores.
-	Since string
 	// Used means that Ottla uses the key. Other keys are accepted and have no
 	// effect.
 	Used bool

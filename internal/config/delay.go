@@ -35,14 +35,14 @@ const maxDelayMs = 100 * 365 * 24 * 60 * 60 * 1000
 var delayKeys = []Key{
 	key(DelayTarget, String, null,
 		"Makes this a delay topic: each record goes to the same partition of the named topic when it is due, and is then deleted here.",
-		nonEmpty, extension, used, since("0.4.0")),
+		nonEmpty, extension, used),
 	key(DelayDefault, Long, "0",
 		"Milliseconds by which a delay topic delays a record that has no header for it. A change also applies to pending records.",
-		between(0, maxDelayMs), extension, used, since("0.4.0")),
+		between(0, maxDelayMs), extension, used),
 	key(DelayMax, Long, "604800000",
 		"Longest delay in milliseconds that a header may ask for. A pending record keeps all later ones of its partition on disk.",
-		between(0, maxDelayMs), extension, used, since("0.4.0")),
+		between(0, maxDelayMs), extension, used),
 	key(DelayPaused, Boolean, "false",
 		"Whether a delay topic takes records without delivering any. A restored topic begins paused.",
-		extension, used, since("0.4.0")),
+		extension, used),
 }

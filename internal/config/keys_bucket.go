@@ -84,5 +84,5 @@ var bucketKeys = []Key{
 	key(RetentionPaused, Boolean, "false",
 		"Whether retention.ms, retention.bytes, ottla.share.record.ttl.ms and the expiry of committed offsets are suspended. "+
 			"`ottla restore` sets it for all brokers.",
-		clusterWide, extension, used, since("0.3.0")),
+		clusterWide, extension, used),
 }

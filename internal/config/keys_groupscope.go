@@ -43,22 +43,22 @@ var groupScopeKeys = []Key{
 	key(ShareOrder, String, "none",
 		"With key, the share group gets a record only when all earlier records of its key in that partition are done. "+
 			"With none, records may overtake each other.",
-		oneOf("none", "key"), extension, used, since("0.7.0")),
+		oneOf("none", "key"), extension, used),
 	key(backoffKey, Int, "0",
 		"Milliseconds that a record of the share group waits after its first release or expired lock. The wait doubles "+
 			"with each delivery, and other records pass meanwhile. 0 delivers it again at once.",
-		between(0, maxBackoffMs), extension, used, since("0.4.0")),
+		between(0, maxBackoffMs), extension, used),
 	key(maxBackoffKey, Int, "900000",
 		"The longest wait, in milliseconds, of a record of the share group between two deliveries.",
-		between(1, maxBackoffMs), extension, used, since("0.4.0")),
+		between(1, maxBackoffMs), extension, used),
 	key(recordTTLKey, Long, "0",
 		"A record whose timestamp is older than this many milliseconds fails instead of being delivered to the share group. "+
 			"0 lets no record expire.",
-		atLeast(0), extension, used, since("0.4.0")),
+		atLeast(0), extension, used),
 	key(RunAs, String, null,
 		"The user with whose rights and quotas dead letters are written, such as User:alice. By default it is whoever set their topic. "+
 			"Naming another user needs Alter on the cluster.",
-		extension, used, since("0.5.0")),
+		extension, used),
 	key(DeadLetterTopic, String, "",
 		"The topic that gets a dead letter for each record that the share group rejects or delivers too often; empty for none.",
 		since44, used),
@@ -83,7 +83,7 @@ var groupScopeKeys = []Key{
 	key(warmupKey, Int, "0",
 		"How long, in milliseconds, an instance copies the state of a task before the task moves to it. The task runs "+
 			"at its old place meanwhile. 0 moves tasks at once.",
-		atLeast(0), extension, used, since("0.2.0")),
+		atLeast(0), extension, used),
 	key(streamsAssignorKey, String, null,
 		"The assignor of the streams group's tasks. The only one is sticky.",
 		since44, used, from(same("group.streams.assignors"))),

@@ -130,14 +130,14 @@ var ottlaKeys = []Key{
 	key("ottla.demotion.enable", Boolean, "true",
 		"Whether a sick broker gives up its leaderships and leaves the in-sync replicas, where min.insync.replicas and at least two others remain, "+
 			"and a slow controller hands over. Health names a sick broker in any case.",
-		clusterWide, used, since("0.4.0")),
+		clusterWide, used),
 	key(ClockConfirm, Long, "0",
 		"The true time in seconds since 1970. When the value changes, each running node whose clock agrees with it trusts that clock again.",
-		atLeast(0), clusterWide, used, since("0.4.0")),
+		atLeast(0), clusterWide, used),
 	key(RetentionConfirm, Long, "0",
 		"Any number, such as the time. When it changes, each running broker that has started with a shorter retention "+
 			"deletes by it at once, instead of an hour after its start.",
-		atLeast(0), clusterWide, used, since("0.4.0")),
+		atLeast(0), clusterWide, used),
 	key("ottla.log.level", String, "info",
 		"Minimum severity of log lines: trace, debug, info, warn or error. KAFKA_LOG4J_ROOT_LOGLEVEL of the "+
 			"environment is the same.",

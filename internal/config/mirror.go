@@ -44,14 +44,14 @@ func (p MirrorPhase) Copies() bool { return p != "" && p != Held }
 var mirrorKeys = []Key{
 	key(MirrorName, String, null,
 		"The mirror that copies this topic from another cluster. The cluster sets it, and deletes it when the topic is promoted.",
-		extension, used, since("0.4.0")),
+		extension, used),
 	key(MirrorState, String, null,
 		"What the mirror does with this topic, as `ottla mirror status` shows it. While it is set, clients cannot write the topic.",
-		extension, used, since("0.4.0")),
+		extension, used),
 	key(PruneKeep, Boolean, "false",
 		"Whether `ottla apply --prune` keeps the topic although the file does not list it. `ottla mirror reverse` sets it on the topics "+
 			"that the mirror has created. Pruning with a file that lists the topic deletes it.",
-		extension, used, since("0.5.0")),
+		extension, used),
 }
 
 // MirrorCredentials is the key by which an operator lends a broker's identity in AWS to mirrors.
@@ -63,13 +63,13 @@ var mirrorLoginKeys = []Key{
 		"The identity of this broker that a mirror uses for AWS_MSK_IAM if its login has no key. Whoever may create a mirror can then read "+
 			"what that identity and the roles that trust it may read in MSK. "+
 			"web-identity: AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN. instance-role: the role of the EC2 instance or container.",
-		oneOf("none", "web-identity", "instance-role"), used, since("0.5.0")),
+		oneOf("none", "web-identity", "instance-role"), used),
 	key(MirrorCredentials+".endpoint", String, null,
 		"URL of the token service for web-identity, or of the metadata service for instance-role. Not set: Amazon's.",
-		used, since("0.5.0")),
+		used),
 	key("ottla.mirror.aws.role.endpoint", String, null,
 		"URL of the token service at which a mirror assumes the awsRoleArn of its login. Not set: Amazon's.",
-		used, since("0.5.0")),
+		used),
 }
 
 // MirrorAWS has these keys, and the variables of Bucket.

@@ -7,30 +7,21 @@ import (
 )
 
 const rollbackPreface = `
-## Keys that older releases lack
+## Keys that Apache Kafka lacks
 
-The cluster stores these keys, so they outlast [a rollback](operations.md#upgrade-and-rollback). A release before the one in the
-first column ignores them. Apache Kafka knows only those that are marked as its own, from 4.4 on.
+The cluster stores these keys, so they outlast [the way back to Kafka](upgrading.md#before-you-go-back).
 
-| since | set on | keys |
+| unknown to | set on | keys |
 |---|---|---|
 `
 
-// kafka44Release is the first release that knows the keys of Kafka 4.4.
-const kafka44Release = "0.4.0"
-
-// stored tells whether the metadata can hold a value of the key.
-func (k *Key) stored() bool { return k.Scope != ScopeBroker || k.Dynamic != ReadOnly }
-
-// rollbackMarkdown lists the stored keys by their release, the newest first.
+// rollbackMarkdown lists the keys whose values the metadata can hold, and that some Kafka does not know.
 func rollbackMarkdown() string {
 	rows := map[string][]string{}
 	for scope, entities := range map[Scope]string{ScopeBroker: "brokers", ScopeTopic: "topics", ScopeGroup: "groups"} {
 		for _, k := range Keys(scope) {
-			if k.Since44 && k.stored() {
-				k.Since = kafka44Release + ", Kafka's own"
-			}
-			if row := "| " + k.Since + " | " + entities + " | "; k.Since != "" {
+			if lacking := k.unknownTo(); lacking != "" && (scope != ScopeBroker || k.Dynamic != ReadOnly) {
+				row := "| " + lacking + " | " + entities + " | "
 				rows[row] = append(rows[row], "`"+k.Name+"`")
 			}
 		}
@@ -40,4 +31,14 @@ func rollbackMarkdown() string {
 		out.WriteString(row + strings.Join(rows[row], ", ") + " |\n")
 	}
 	return rollbackPreface + out.String()
+}
+
+func (k *Key) unknownTo() string {
+	switch {
+	case k.Since44:
+		return "Kafka before 4.4"
+	case k.Extension || strings.HasPrefix(k.Name, "ottla."):
+		return "any Kafka"
+	}
+	return ""
 }

@@ -45,18 +45,18 @@ var schemaValidationKeys = []Key{
 	key("confluent.key.schema.validation", Boolean, "false",
 		"Whether the leader refuses a record whose key does not name a schema of its subject in the schema registry. "+
 			"A null key passes.",
-		used, extension, since("0.2.0")),
+		used, extension),
 	key("confluent.value.schema.validation", Boolean, "false",
 		"Whether the leader refuses a record whose value does not name a schema of its subject in the schema registry. "+
 			"A null value passes.",
-		used, extension, since("0.2.0")),
+		used, extension),
 	key("confluent.key.subject.name.strategy", String, strategyPackage+"TopicNameStrategy",
 		"The subject for the validation of keys: TOPIC-key, the full name of the record type, or TOPIC-NAME.",
-		oneOf(strategyNames...), used, extension, since("0.2.0")),
+		oneOf(strategyNames...), used, extension),
 	key("confluent.value.subject.name.strategy", String, strategyPackage+"TopicNameStrategy",
 		"The subject for the validation of values: TOPIC-value, the full name of the record type, or TOPIC-NAME.",
-		oneOf(strategyNames...), used, extension, since("0.2.0")),
+		oneOf(strategyNames...), used, extension),
 	key("ottla.schema.payload.validation", Boolean, "false",
 		"Whether schema validation also checks the data against its schema, and not only the schema id.",
-		used, extension, since("0.2.0")),
+		used, extension),
 }

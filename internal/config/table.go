@@ -115,8 +115,6 @@ func used(k *Key)        { k.Used = true }
 // dynamicOnly marks keys that exist only in the metadata, never in a file.
 func dynamicOnly(k *Key) { k.Dynamic, k.DynamicOnly = ClusterWide, true }
 
-func since(release string) trait { return func(k *Key) { k.Since = release } }
-
 // kafka sets Apache Kafka's default where Ottla's differs.
 func kafka(def string) trait { return func(k *Key) { k.KafkaDefault = def } }
 

@@ -30,7 +30,7 @@ type progressEntry struct {
 	// Node repeats the key of the entry, which the checksum does not cover.
 	Node int32 `json:"node"`
 	notedVoter
-	// Own is set in this node's entry. Its progress is zero, because earlier releases take that for indexes.
+	// Own is set in this node's entry. Its progress is zero, because that counts in indexes.
 	Own ownProgress `json:"own,omitzero"`
 }
 

@@ -20,7 +20,7 @@ type Kind int16
 func (k Kind) route() Route { return Route{Key: protocol.ServiceRequest, kind: k} }
 
 // ControllerRoute is the route of a request to a controller. Its body begins with Prefix.
-// Earlier releases close the connection, so the sender must know that the controller serves it.
+// Apache Kafka closes the connection, so the sender must know that the controller serves it.
 func (k Kind) ControllerRoute() Route {
 	return Route{Key: protocol.ServiceRequest, kind: k, ToController: true}
 }

@@ -130,8 +130,7 @@ func (t *Table) Ancestors(yield func(*Snapshot) bool) {
 const (
 	// ownPrefix begins the name of each file that this package writes.
 	ownPrefix = "ottla_"
-	// oldPrefix is that of release 0.5.0. It merges the manifests with this prefix, and takes
-	// their partition field for oldPartitionName. So it must not take ours for its own.
+	// oldPrefix is that of release 0.5.0, whose manifests call the partition field oldPartitionName.
 	oldPrefix        = "ottla-"
 	oldPartitionName = "day"
 )

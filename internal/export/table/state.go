@@ -21,10 +21,9 @@ const (
 	// stateKey has the state in the table's properties, and in the header of each of our manifest
 	// lists. Snapshots expire, and a rollback keeps the properties, so both are needed.
 	stateKey = "ottla.state"
-	// stateInList is the value of stateKey in a summary, where release 0.5.0 has the whole state. It is
-	// no JSON. So after a rollback that release stops, and does not go back to an older snapshot's offsets.
+	// stateInList is the value of stateKey in a summary, where release 0.5.0 has the whole state.
 	stateInList = "list"
-	// connectKey is the property that remembers rows.Options.Connect. Release 0.5.0 would drop it from the state.
+	// connectKey is the property that remembers rows.Options.Connect.
 	connectKey = "ottla.connect-types"
 	// maxGaps is the number of gaps that the state lists.
 	maxGaps = 100
@@ -51,7 +50,7 @@ type state struct {
 	Appended int64 `json:"appended,omitempty"`
 	// LastRow is a row of that snapshot; nil if it is unknown.
 	LastRow *rowID `json:"last_row,omitempty"`
-	// AppendedFrom has the offset of that snapshot's first row in each partition. Release 0.6.0 drops it, and knows only LastRow.
+	// AppendedFrom has the offset of that snapshot's first row in each partition. A state of release 0.6.0 has only LastRow.
 	AppendedFrom map[int32]int64 `json:"appended_from,omitempty"`
 }
 
