@@ -93,6 +93,9 @@ func (e *LogEntry) HasEpochs(found []EpochEntry, from int64, cleanStop bool) boo
 // Uncompacted tells whether the segments of a folder are larger than compaction has left them. They are
 // then an older copy, which may have values whose tombstones are gone.
 func (e *LogEntry) Uncompacted(f Folder) bool {
+	if _, emptying := f.Sizes[RestartFile]; emptying { // a crash may have left any of its segments
+		return false
+	}
 	var size int64
 	for i, base := range f.Bases {
 		if base < e.CompactedBelow && (i+1 == len(f.Bases) || f.Bases[i+1] > e.Start) {
