@@ -163,7 +163,7 @@ func TestIAMLogin(t *testing.T) {
 			cfg.Variables = map[string]config.Secret{"AWS_WEB_IDENTITY_TOKEN_FILE": config.Secret(tokenFile), "AWS_ROLE_ARN": "arn:aws:iam::1:role/pod"}
 		}
 		s := &Service{closed: t.Context(), options: Options{Network: security.Env{Dial: a.dial, Now: time.Now}, AWS: cfg, FS: vfs.OS{}}}
-		s.host = service.Host{Config: func() *config.Broker { return new(config.Broker) }}
+		s.host = service.Host{Config: func() *config.Broker { return new(config.Broker) }, Elapsed: func() time.Duration { return 0 }}
 		src, err := s.newSource(link.Link{Settings: link.Settings{From: []string{mskAddr}}}, encode(link.Login{Settings: map[string]string{
 			"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "AWS_MSK_IAM",
 			"sasl.jaas.config": "software.amazon.msk.auth.iam.IAMLoginModule required " + c.options + ";",

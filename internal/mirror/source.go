@@ -41,8 +41,9 @@ type source struct {
 	login string
 	// madeAt is a time of Host.Elapsed.
 	madeAt time.Duration
-	// releaseChecked is set once the source has passed checkRelease.
-	releaseChecked atomic.Bool
+	// elapsed is Host.Elapsed, and releaseDue its time for the next checkRelease.
+	elapsed    func() time.Duration
+	releaseDue atomic.Int64
 }
 
 // sourceLife is how long a client is used. franz-go never forgets the coordinator of a group, so the
@@ -113,7 +114,7 @@ func (s *Service) newSource(l link.Link, stored string) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &source{Client: client, id: l.SourceID, from: l.From, login: stored}, nil
+	return &source{Client: client, id: l.SourceID, from: l.From, login: stored, elapsed: s.host.Elapsed}, nil
 }
 
 func (s *Service) secure(stored string) (*security.Client, error) {
@@ -178,14 +179,15 @@ func (s *source) metadata(ctx context.Context, names []string) (cluster string, 
 	return cluster, topics, nil
 }
 
+// checkRelease asks again each minute, because the source may be rolled back.
 func (s *source) checkRelease(ctx context.Context) error {
-	if s.releaseChecked.Load() {
+	if s.elapsed() < time.Duration(s.releaseDue.Load()) {
 		return nil
 	}
 	if err := release.CheckCluster(ctx, s.Client); err != nil {
 		return fmt.Errorf("in the source at %s, %w", s.from[0], err)
 	}
-	s.releaseChecked.Store(true)
+	s.releaseDue.Store(int64(s.elapsed() + time.Minute))
 	return nil
 }
 

@@ -19,6 +19,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
 	"ottla/internal/protocol"
+	"ottla/internal/release"
 	"ottla/internal/security"
 )
 
@@ -67,6 +68,8 @@ func contactOf(err error) link.Contact {
 		return link.Answers
 	case errors.Is(err, errOtherCluster):
 		return link.OtherCluster
+	case errors.As(err, new(*release.TooOldError)):
+		return link.TooOld
 	case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.UnsupportedSaslMechanism), errors.As(err, new(security.TicketError)),
 		errors.As(err, new(*tls.CertificateVerificationError)), op != nil && op.Op == "remote error":
 		return link.Refuses

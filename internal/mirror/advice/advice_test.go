@@ -84,6 +84,7 @@ var facts = []map[string]func(s state){{
 	"just-silent":   func(s state) { lose(s, link.Silent, 3) },
 	"silent":        func(s state) { lose(s, link.Silent, 30) },
 	"refuses":       func(s state) { lose(s, link.Refuses, 30) },
+	"too-old":       func(s state) { lose(s, link.TooOld, 30) },
 	"rebuilt":       func(s state) { lose(s, link.OtherCluster, 30) },
 }}
 
@@ -117,7 +118,7 @@ func TestNext(t *testing.T) {
 	for want, states := range map[string][]string{
 		"none":   {"", "cut", "foreign", "readers-here readers-there", "topic-promoted", "topic-promoted writers-here", "promoted foreign"},
 		"wait":   {"no-cut", "cut-first", "no-offsets", "new-group", "just-silent", "opening", "opening silent", "failed-over silent", "failed-over outdated", "failed-over leaderless"},
-		"repair": {"refuses", "failed-over refuses", "blocked", "clash", "topic-promoted was-used recreated"},
+		"repair": {"refuses", "too-old", "failed-over refuses", "blocked", "clash", "topic-promoted was-used recreated"},
 		"stop_clients": {
 			"failed-over writers-here writers-there", "failed-over was-used readers-there", "failed-over readers-here readers-there",
 			"failed-over was-used stray", "failed-over probe stray", "topic-failed was-used tail", "topic-failed writers-here",
@@ -242,7 +243,7 @@ func TestAllStates(t *testing.T) {
 			"each command has its cost":                            (len(step.Commands) > 0) != (step.Cost != ""),
 			"no reversal closes a site with clients":               step.Code == Reverse && begins && (source.Active() || ReversalObstacle(s.Status) != ""),
 			"no undo cuts off the site that has done the work":     step.Code == Undo && begins && (len(here.Producers) > 0 || here.OwnOffsets() > maxTestRecords),
-			"no failover begins beside a source that runs":         step.Code == Failover && !s.Promoted && (s.sites.Contact == link.Answers || s.sites.Contact == link.Refuses),
+			"no failover begins beside a source that runs":         step.Code == Failover && !s.Promoted && s.sites.Contact != link.Silent && s.sites.Contact != link.OtherCluster,
 			"no topic with records of its own is closed":           step.Code == CopyAnew && (len(here.Own) > 0 || here.Unknown != ""),
 			"no old value is copied over a newer one":              s.Topics[0].Compacted && strings.Contains(brief(step), "copy orders orders"),
 			"all is well only with a source that is followed":      step.Code == None && !s.sites.Foreign && (s.State() != "mirroring" || s.sites.Contact != link.Answers),

@@ -12,6 +12,8 @@ import (
 func (s state) withoutSource() Step {
 	cause, readOnly := s.sites.Source.Unknown, s.where(isReadOnly)
 	switch isOpen := s.Promoted && len(readOnly) == 0; {
+	case s.sites.Contact == link.TooOld:
+		return Step{Code: Repair, Do: "Upgrade the source. The mirror then goes on by itself.", Why: "Nothing is copied, because " + cause + "."}
 	case s.sites.Contact == link.Refuses:
 		return Step{
 			Code: Repair, Do: "Repair the mirror's login, or the source's certificate.",

@@ -38,10 +38,12 @@ func (s *Status) Sites() *Sites {
 type Contact string
 
 // The values of Contact. A source that Refuses runs, but the login or its certificate is not accepted.
+// One that is TooOld runs a release from which nothing is copied.
 const (
 	Answers      Contact = "answers"
 	Silent       Contact = "silent"
 	Refuses      Contact = "refuses"
+	TooOld       Contact = "too_old"
 	OtherCluster Contact = "other_cluster"
 )
 
