@@ -38,7 +38,11 @@ func CheckStart(ctx context.Context, cfg *config.Broker, env Env) error {
 		n.warnOfIgnored(img)
 	}
 	if unusable == nil && data != nil {
-		errs = append(errs, n.checkControllers(ctx, data.MetadataDir.Meta), n.checkAltered(img), n.checkBrokers(ctx, img), n.checkReleases(ctx, img))
+		stored := datadir.StoredImage(env.FS, n.codecs, cfg)
+		errs = append(errs, n.checkControllers(ctx, data.MetadataDir.Meta), n.checkAltered(img), n.checkBrokers(ctx, img), n.checkReleases(ctx, stored))
+		if !n.static.BrokerRole { // it cannot ask the brokers, but its running process keeps the metadata current
+			errs = append(errs, activeOldBrokers(stored, n.static.NodeID))
+		}
 	}
 	return errors.Join(errs...)
 }

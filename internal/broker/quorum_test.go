@@ -315,16 +315,19 @@ func TestWipedVoterHasNotEnded(t *testing.T) {
 	}, neverJoin)
 }
 
-// kafkaOnly fails the test at a private request.
+// kafkaOnly fails the test at a private request. A handshake may follow the probe that has found Ottla.
 type kafkaOnly struct {
 	net.Conn
-	t *testing.T
+	t      *testing.T
+	probed bool
 }
 
-func (c kafkaOnly) Write(request []byte) (int, error) {
-	if key := int16(binary.BigEndian.Uint16(request[4:])); kmsg.RequestForKey(key) == nil {
+func (c *kafkaOnly) Write(request []byte) (int, error) {
+	key := int16(binary.BigEndian.Uint16(request[4:]))
+	if kmsg.RequestForKey(key) == nil && (key != protocol.QuorumHandshake || !c.probed) {
 		c.t.Errorf("a broker sends the key %d", key)
 	}
+	c.probed = key == kmsg.Fetch.Int16()
 	return c.Conn.Write(request)
 }
 
@@ -336,7 +339,7 @@ func TestBrokerSendsOnlyKafkasRequests(t *testing.T) {
 			env := w.env()
 			env.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 				conn, err := w.host.Dial(ctx, network, addr)
-				return kafkaOnly{conn, t}, err
+				return &kafkaOnly{Conn: conn, t: t}, err
 			}
 			n, err := Start(t.Context(), load(t, slices.Concat(c.set, brokerOnly, []string{"node.id=4"})...), env)
 			w.must(err)
@@ -481,7 +484,7 @@ func TestQuorumBackoffAndSizes(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
 		defer cancel()
 		_, err = Start(ctx, load(t, slices.Concat(c.set, brokerOnly, []string{"node.id=5", "controller.quorum.retry.backoff.ms=1000"})...), env)
-		if err == nil || dials.Load() != 3*3 {
+		if err == nil || dials.Load() != 3*(1+3) { // the first round asks for their releases
 			t.Errorf("three controllers were dialed %d times in 2.5 s: %v", dials.Load(), err)
 		}
 	})

@@ -114,7 +114,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, watchFiles, n.checkData, n.refuseOldPeers,
 		n.readInventoryMark, n.replaceDamagedMetadata, n.adopt, n.moveBootstrap, n.bootstrap, n.renewMeta,
 		n.openStorage, n.loadExpiry, n.openQuorum, n.markMetadata, n.verifyFirst, n.openServices, n.openBalancer, n.startQuorum,
-		n.register, n.lossReported, n.registerController, n.catchUp, n.planJoin, secure, n.reportLost, n.unfence,
+		n.register, n.lossReported, n.registerController, n.catchUp, n.confirmReleases, n.planJoin, secure, n.reportLost, n.unfence,
 	} {
 		if err := step(ctx); err != nil {
 			err = n.explainFullDisk(n.repairStale(err))

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/dial"
 	"ottla/internal/health"
+	"ottla/internal/release"
 	"ottla/internal/xsync"
 )
 
@@ -102,7 +103,7 @@ func (h *healthCheck) check(ctx context.Context) (_ health.Report, err error) {
 		// A node has only a few seconds to answer, and a slow look-up of its name is not its fault.
 		again = (err != nil || report.Err() != nil) && time.Since(began) < h.timeout && errors.Is(cutDial(h.client), dial.ErrNoAnswerYet)
 	}
-	if err != nil && !isUsage(err) && !isDenied(err) {
+	if err != nil && !isUsage(err) && !isDenied(err) && !errors.As(err, new(*release.TooOldError)) {
 		return health.Unknown(err), nil
 	}
 	return report, err

@@ -38,7 +38,7 @@ func ReleaseWarnings(img *metadata.Image, self int32) (warnings []health.Finding
 			warnings = append(warnings, health.Finding{
 				Code: health.ReleaseTooOld, Node: new(b.ID),
 				Message: health.Nodes("broker", []int32{b.ID}) + " runs a release before " + release.Previous + ", which cannot work with " + release.Number,
-				Remedy:  "stop it, and start it with " + release.Previous + " or later",
+				Remedy:  "stop it, and start it with " + release.Previous,
 			})
 		}
 	}

@@ -203,7 +203,7 @@ var (
 		"Repair the dead-letter topic, or give the group another one.")
 	ReleaseTooOld = Define(OfNode, "release_too_old",
 		"A broker runs a release that is older than the previous one. A controller of Apache Kafka or of the previous release has let it in.",
-		"Stop that broker, and start it with the previous release or with this one.")
+		"Stop that broker, and start it with the previous release.")
 	ShareOrderIgnored = Define(OfNode, "share_order_ignored",
 		"Share groups have `ottla.share.order=key`, but a broker runs Apache Kafka, which delivers their records in any order.",
 		"Run Ottla on that broker or unregister it, or stop the members of the groups.")

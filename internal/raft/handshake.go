@@ -59,7 +59,8 @@ type handshakeResponse struct {
 	// Log is set if either node waits in Adopt.
 	Log *logReport `json:"log,omitempty"`
 
-	kafka bool // inquire has found a controller of Apache Kafka
+	kafka  bool // inquire has found a controller of Apache Kafka
+	tooOld bool // see showsOldRelease
 }
 
 // holdTime is the interval at which a link checks that the other voter answers.
@@ -84,7 +85,7 @@ func (t *Transport) handshake(ctx context.Context, conn *interbroker.Conn, g han
 		return w, err
 	}
 	if err = json.Unmarshal(body, &w); err == nil {
-		err = checkRelease(&w, body)
+		w.tooOld = showsOldRelease(&w, body)
 	}
 	if err == nil && w.Refusal != "" {
 		err = fmt.Errorf("%w: %s", errRefused, w.Refusal)

@@ -94,7 +94,7 @@ func (l *link) run() {
 		case l.incarnation.Swap(nil) != nil:
 			log.Info("the connection to a voter is lost", "voter", l.to.NodeID, "error", err)
 			backoff, reached = l.t.o.RetryBackoff/2, true // the next dial tells whether the process has ended
-		case errors.Is(err, errRefused), isTooOld(err):
+		case errors.Is(err, errRefused):
 			log.Warn("a voter cannot be reached", "voter", l.to.NodeID, "error", err)
 			backoff = refusedBackoff
 			l.ended.Store(false) // the node may run again as a broker, on a new disk

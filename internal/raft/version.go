@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 
 	"ottla/internal/release"
 )
@@ -34,52 +35,59 @@ func checkVersions(self, peer *identity) error {
 	return nil
 }
 
-// checkRelease returns a *release.TooOldError if the answer to a handshake shows such a release. Of those
-// with version 1, only 0.8.0 leaves out "acked", which is always zero here. A node that has not opened its
-// log shows no progress, but it sends and takes no raft message either.
-func checkRelease(w *handshakeResponse, body []byte) error {
+// showsOldRelease tells whether the answer to a handshake is of a release before release.Previous. Of those with
+// version 1, only 0.8.0 leaves out "acked", which is always zero here. A node that has not opened its log shows no progress.
+func showsOldRelease(w *handshakeResponse, body []byte) bool {
 	var written struct{ Progress struct{ Acked *uint64 } }
-	if err := json.Unmarshal(body, &written); err != nil {
-		return err
-	}
-	if w.Versions.Max == 0 || w.Versions.Max == 1 && written.Progress.Acked != nil {
-		return &release.TooOldError{Node: w.Key.NodeID}
-	}
-	return nil
+	_ = json.Unmarshal(body, &written) // it has been read as w
+	return w.Versions.Max == 0 || w.Versions.Max == 1 && written.Progress.Acked != nil
 }
 
-// checkCaller calls a controller with version 1 back, because only its answer shows its release.
-// The handshakes that a link holds come on a connection that was checked.
+// checkCaller refuses the handshakes by which an old controller verifies its start. It exits if most controllers
+// do that. The caller is called back, because only its answer shows its release.
+//
+// Rejected: refusing its links too. Nodes of the previous release accept it, and the quorum would be split.
 func (t *Transport) checkCaller(ctx context.Context, g *handshakeRequest) error {
 	addr, isController := t.addrOf(g.Endpoints)
-	if g.Versions.Max != 1 || g.Hold || !isController {
+	if g.Versions.Max != 1 || g.To != nil || !isController {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, holdTime)
 	defer cancel()
-	if w, err := t.handshakeOnce(ctx, addr); isTooOld(err) && w.Incarnation == g.Incarnation {
+	if w, _ := t.handshakeOnce(ctx, addr); w.tooOld && w.Incarnation == g.Incarnation {
 		// That release appends its advice for a node of another cluster, which is to start empty or to recover the quorum.
-		return fmt.Errorf("%w. Nothing is wrong with the node's data or with the quorum, so follow no other advice", err)
+		return fmt.Errorf("%w. The node's data and the quorum are intact, so ignore the rest of this message", &release.TooOldError{Node: g.Key.NodeID})
 	}
 	return nil
 }
 
 // CheckReleases returns a *release.TooOldError for each configured controller that shows such a release.
 func (t *Transport) CheckReleases(ctx context.Context) error {
-	_, missing := t.handshakeAll(ctx)
-	return onlyTooOld(missing)
+	errs := make([]error, len(t.o.Bootstrap))
+	var all sync.WaitGroup
+	for i, addr := range t.o.Bootstrap {
+		all.Go(func() {
+			if w := t.askRelease(ctx, addr); w.tooOld {
+				errs[i] = &release.TooOldError{Node: w.Key.NodeID}
+			}
+		})
+	}
+	all.Wait()
+	return errors.Join(errs...)
 }
 
-// onlyTooOld selects from the joined errors of handshakeAll.
-func onlyTooOld(missing error) (old error) {
-	if joined, ok := missing.(interface{ Unwrap() []error }); ok { //nolint:errorlint // it takes the outermost error apart
-		for _, err := range joined.Unwrap() {
-			if isTooOld(err) {
-				old = errors.Join(old, err)
-			}
+// askRelease returns the zero answer for a controller that is silent, or runs Apache Kafka.
+func (t *Transport) askRelease(ctx context.Context, addr string) (w handshakeResponse) {
+	conn, err := t.dial(ctx, addr)
+	if err != nil {
+		return w
+	}
+	defer conn.Close()
+	if len(t.o.Endpoints) == 0 { // a broker may run under Kafka, which would log an unknown request
+		if found, err := t.inquire(ctx, conn); err != nil || found.kafka {
+			return w
 		}
 	}
-	return old
+	w, _ = t.handshake(ctx, conn, handshakeRequest{}) // a refusal shows the release too
+	return w
 }
-
-func isTooOld(err error) bool { return errors.As(err, new(*release.TooOldError)) }

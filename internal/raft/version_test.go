@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"testing"
 
 	"ottla/internal/metadata"
+	"ottla/internal/release"
 )
 
 // The answers of node 2 to a handshake, reduced to what tells the releases apart.
@@ -47,7 +49,7 @@ func transportBeside(t *testing.T, answer string) *Transport {
 
 func TestOldControllerIsFound(t *testing.T) {
 	for answer, want := range map[string]bool{of020: true, of070: true, of080: false, ofStarting: false} {
-		if err := transportBeside(t, answer).CheckReleases(t.Context()); isTooOld(err) != want || (err != nil) != want {
+		if err := transportBeside(t, answer).CheckReleases(t.Context()); errors.As(err, new(*release.TooOldError)) != want {
 			t.Errorf("%s: %v", answer, err)
 		}
 	}
@@ -59,6 +61,7 @@ func TestHandshakeOfAnotherRelease(t *testing.T) {
 		{of020, of020, "node 2 runs a release of Ottla before 0.8.0"},
 		{ofVersion1, of070, "node 2 runs a release of Ottla before 0.8.0"},
 		{ofVersion1, of080, ""},
+		{`{"to": {"NodeID": 1}, ` + ofVersion1[1:], of070, ""}, // a refused link would split the quorum
 		{`{"versions": {"min": 2, "max": 7}, "later": true}`, "", ""},
 		{`{"versions": {"min": 6, "max": 7}}`, "", "6 to 7"},
 	} {

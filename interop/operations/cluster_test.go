@@ -41,7 +41,8 @@ type node struct {
 	dir, installed         string
 	addr, controller, http string
 	process                *target.Broker
-	onlyBroker             bool
+	// role is "broker" or "controller" for a node that lacks the other one.
+	role string
 }
 
 func newCluster(t *testing.T, settings map[string]string) *cluster {
@@ -88,14 +89,16 @@ func (n *node) properties() string { return filepath.Join(n.dir, "server.propert
 func (n *node) configure() {
 	var voters []string
 	for _, v := range n.nodes {
-		if !v.onlyBroker {
+		if v.role != "broker" {
 			voters = append(voters, fmt.Sprint(v.id, "@", v.controller))
 		}
 	}
-	text := fmt.Sprintf("node.id=%d\nlisteners=PLAINTEXT://%s,CONTROLLER://%s\ncontroller.quorum.voters=%s\nlog.dirs=%s\nottla.http.listener=%s\n",
-		n.id, n.addr, n.controller, strings.Join(voters, ","), n.data(), n.http)
-	if n.onlyBroker {
-		text = strings.Replace(text, ",CONTROLLER://"+n.controller, "\nprocess.roles=broker\ncontroller.listener.names=CONTROLLER", 1)
+	listeners := map[string]string{"broker": "PLAINTEXT://" + n.addr, "controller": "CONTROLLER://" + n.controller}
+	listeners[""] = listeners["broker"] + "," + listeners["controller"]
+	text := fmt.Sprintf("node.id=%d\nlisteners=%s\ncontroller.quorum.voters=%s\nlog.dirs=%s\nottla.http.listener=%s\n",
+		n.id, listeners[n.role], strings.Join(voters, ","), n.data(), n.http)
+	if n.role != "" {
+		text += "process.roles=" + n.role + "\ncontroller.listener.names=CONTROLLER\n"
 	}
 	for key, value := range n.settings {
 		text += key + "=" + value + "\n"
