@@ -63,9 +63,12 @@ func TestBudgetDoesNotKeepDrivingASmallVolumeToItsLimit(t *testing.T) {
 func TestBudgetFallsWhenTheBurstCreditEnds(t *testing.T) {
 	v := newQueuedDisk(1000)
 	v.load(100, 10*time.Second)
+	if v.mibs() < 200 {
+		t.Fatalf("with the credit, a budget of %.0f MiB/s does not cover two writes of the load", v.mibs())
+	}
 	v.bandwidth = 125 << 20
 	v.load(100, 10*time.Second)
-	if _, delayed := v.load(100, maxHold); delayed > 0.002 || v.mibs() > 125 {
+	if _, delayed := v.load(100, maxHold); delayed > 0.002 || v.mibs() < 100 || v.mibs() > 125 {
 		t.Errorf("%.4f of the flushes are delayed, with a budget of %.0f MiB/s", delayed, v.mibs())
 	}
 }

@@ -3,6 +3,8 @@ package logfile
 import (
 	"bytes"
 	"errors"
+	"io/fs"
+	"slices"
 	"testing"
 
 	"ottla/internal/vfs"
@@ -80,14 +82,24 @@ func TestJSONChecksum(t *testing.T) {
 func TestCrashWhileMetaPropertiesIsWrittenIsNoDamage(t *testing.T) {
 	mem := vfs.NewMem()
 	faults := vfs.NewFault(mem)
-	faults.Add(vfs.Rule{Op: vfs.OpRename | vfs.OpSyncDir, Hook: func(e vfs.Event) {
-		if damage := MetaDamage(mem.CrashClone(vfs.CrashOptions{}), "/data"); damage != nil {
-			t.Errorf("at %v: %v", e, damage)
+	// found has the directory id after each crash. It is 0 if the dir has no file yet.
+	var found []byte
+	crash := func(at vfs.Event) {
+		disk := mem.CrashClone(vfs.CrashOptions{})
+		meta, err := ReadMetaProperties(disk, "/data")
+		if damage := MetaDamage(disk, "/data"); damage != nil || err != nil && !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("at %v: %v, %v", at, damage, err)
 		}
-	}})
-	for id := range byte(2) {
+		found = append(found, meta.DirectoryID[0])
+	}
+	faults.Add(vfs.Rule{Op: vfs.OpRename | vfs.OpSyncDir, Hook: crash})
+	for _, id := range []byte{1, 2} {
 		if err := errors.Join(mem.MkdirAll("/data", 0o755), WriteMetaProperties(faults, "/data", MetaProperties{ClusterID: "c", DirectoryID: [16]byte{id}})); err != nil {
 			t.Fatal(err)
 		}
+	}
+	crash(vfs.Event{})
+	if !bytes.Equal(slices.Compact(slices.Clone(found)), []byte{0, 1, 2}) {
+		t.Errorf("the crashes leave the ids %v, want none, then the first, then the second", found)
 	}
 }
