@@ -56,6 +56,12 @@ func (x *transactor) wantCommitRefused() {
 	x.initialize()
 }
 
+// awaitAbortInHealth must wait, because the coordinator's answer may reach broker 2 after the producer has seen the abort.
+func (r *replicaSet) awaitAbortInHealth() {
+	r.Helper()
+	r.await("the abort in health", func() bool { return strings.Contains(r.findingsOf(2), "[transactions_aborted]") })
+}
+
 func TestAbortStaysAnAbortAfterAnUncleanElection(t *testing.T) {
 	t.Parallel()
 	for _, old := range []bool{false, true} {
@@ -75,9 +81,7 @@ func TestAbortStaysAnAbortAfterAnUncleanElection(t *testing.T) {
 				x.ok(x.end(true))
 				x.wantRead("a", "3")
 				x.wantRead("b", "3")
-				if told := r.findingsOf(2); !strings.Contains(told, "[transactions_aborted]") {
-					r.Errorf("health says: %s", told)
-				}
+				r.awaitAbortInHealth()
 				r.awaitRecovered("a")
 				if len(r.image().TopicByName("a").Partition(0).LastKnownELR) > 0 {
 					r.Error("the last leader is still recorded")
@@ -136,9 +140,7 @@ func TestCommitFailsIfAnElectionMayHaveLostItsRecords(t *testing.T) {
 						}
 						x.wantCommitRefused()
 						x.wantDone("1")
-						if told := r.findingsOf(2); !strings.Contains(told, "[transactions_aborted]") {
-							r.Errorf("health says: %s", told)
-						}
+						r.awaitAbortInHealth()
 					})
 				})
 			}
