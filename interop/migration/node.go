@@ -68,6 +68,9 @@ func (c *Cluster) freeAddr() string {
 // cleanUp kills the process. `go test -artifacts` keeps the output of each run.
 func (n *Node) cleanUp() {
 	t := n.cluster.t
+	if t.Failed() && n.Running() && !n.paused && n.Kind == Ottla && !n.started() {
+		t.Logf("%v has not started:\n%s", n, n.stacks())
+	}
 	for i, run := range n.runs {
 		run.Kill()
 		n.cluster.write(filepath.Join(t.ArtifactDir(), fmt.Sprintf("node%d-run%d-%s.log", n.ID, i+1, run.Kind)), run.Log())
@@ -79,6 +82,15 @@ func (n *Node) cleanUp() {
 			t.Logf("output of its run before, of %d in all:\n%s", len(n.runs), log[max(0, len(log)-4000):])
 		}
 	}
+}
+
+// stacks returns the output of Ottla with the stacks of its goroutines. A start that waits for the disk prints nothing by itself.
+func (n *Node) stacks() string {
+	_ = syscall.Kill(n.PID(), syscall.SIGQUIT) // it may just have ended
+	for deadline := time.Now().Add(limit); n.Running() && !strings.Contains(n.Log(), "\nmain.main()") && time.Now().Before(deadline); {
+		<-time.After(pollInterval)
+	}
+	return n.Log()
 }
 
 func (c *Cluster) write(path, text string) { c.check(os.WriteFile(path, []byte(text), 0o600)) }
@@ -136,8 +148,7 @@ func (n *Node) spawn(kind target.Kind) (*target.Broker, error) {
 
 // AwaitStart waits until the process says that it has started.
 func (n *Node) AwaitStart() error {
-	line := map[target.Kind]string{Kafka: "Kafka Server started", Ottla: "\n  bootstrap  "}[n.Kind]
-	for timeout := time.After(limit); !strings.Contains(n.Log(), line); {
+	for timeout := time.After(limit); !n.started(); {
 		select {
 		case <-time.After(pollInterval):
 		case <-n.Done():
@@ -147,6 +158,10 @@ func (n *Node) AwaitStart() error {
 		}
 	}
 	return nil
+}
+
+func (n *Node) started() bool {
+	return strings.Contains(n.Log(), map[target.Kind]string{Kafka: "Kafka Server started", Ottla: "\n  bootstrap  "}[n.Kind])
 }
 
 // Running reports whether the node has a process, which may be paused.
