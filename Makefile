@@ -160,11 +160,13 @@ powerloss: peers ## 20 power losses under load (as root on Linux), and a check t
 	cd interop && OTTLA_POWERLOSS=$(or $(CYCLES),20) $(GO) test -v -count=1 -timeout 20m -run 'TestPowerLoss|TestCut' ./crash
 
 sim-short: ## simulate the kept plans and fixed seeds
-	$(SIM) -plans 'internal/sim/testdata/*.json' -first 0 -seeds 60 -twice 5
+	$(SIM) -plans 'internal/sim/testdata/*.json' -first 0 -seeds 45 -twice 5
 	$(SIM) -bucket -no-lulls -first 0 -seeds 8 -twice 1
 	$(SIM) -durabilities -no-lulls -first 0 -seeds 6
 	$(SIM) -mirror -first 149 -seeds 2 -twice 1
 	$(SIM) -profile volumes -first 3 -seeds 2
+	$(SIM) -damage -first 2 -seeds 4
+	$(SIM) -damage -bucket -first 2 -seeds 1
 
 sim: ## simulate clusters under faults, with fresh seeds; options: SEEDS=100 FIRST=seed TWICE=n MINUTES=n HOURS=n JOBS=n BUCKET=1 PROFILE=sick BALANCE=1 DELAYS=1 DURABILITIES=1 MIRROR=1 DAMAGE=1 PLAN=file
 	$(SIM) $(BUCKET:%=-bucket) $(PROFILE:%=-profile %) $(BALANCE:%=-balance) $(DELAYS:%=-delays) $(DURABILITIES:%=-durabilities) $(MIRROR:%=-mirror) $(DAMAGE:%=-damage) $(if $(PLAN),-plans '$(PLAN)' -seeds 0 -shrink 0 -v,-seeds $(or $(SEEDS),100)) $(FIRST:%=-first %) $(TWICE:%=-twice %) $(MINUTES:%=-for %m) $(HOURS:%=-hours %) $(JOBS:%=-jobs %)
