@@ -13,6 +13,7 @@ import (
 	"ottla/internal/testkit/damage"
 	"ottla/internal/vfs"
 	"ottla/interop/migration"
+	"ottla/interop/target"
 )
 
 var (
@@ -24,21 +25,31 @@ var (
 // stops are the ways in which the node ends before the damage. With "all" it is the last of all nodes to stop.
 var stops = []string{"clean", "kill", "all"}
 
-// TestSweep gives each kind of file each fault. A kind has its own cluster, so that a loss does not fail the others.
+// The long form makes one trial in stride. The number is above that of the stops, so that the faults of a kind differ.
+const stride = 5
+
+// TestSweep gives each kind of file each fault, or in the long form some of them. A kind has its own cluster,
+// so that a loss does not fail the others.
 func TestSweep(t *testing.T) {
 	killed, stopped := listKinds(t)
 	all := maps.Clone(killed)
 	maps.Copy(all, stopped)
-	for _, kind := range slices.Sorted(maps.Keys(all)) {
+	for k, kind := range slices.Sorted(maps.Keys(all)) {
 		t.Run(strings.ReplaceAll(kind, "/", "_"), func(t *testing.T) {
 			t.Parallel()
 			c, r := newCluster(t), rand.New(rand.NewPCG(*seed, 0))
+			var trials []func()
 			for i, fault := range damage.Faults {
 				for _, stop := range stops {
 					exists := stop == "kill" && killed[kind] != nil || stop != "kill" && stopped[kind] != nil
 					if exists && chosen(kind, fault, stop, uint64(i)+*seed) {
-						c.try(r, kind, fault, stop)
+						trials = append(trials, func() { c.try(r, kind, fault, stop) })
 					}
+				}
+			}
+			for i, try := range trials {
+				if target.Full() || *onlyFault != "" || *onlyStop != "" || (uint64(i+k)+*seed)%stride == 0 {
+					try()
 				}
 			}
 			c.Stop(c.Nodes[0])

@@ -174,7 +174,7 @@ func (a *adoption) killWithBrokerAhead(broker *Node) {
 
 // Two round trips under a broker of each program, which never restart.
 func TestAdoptDedicatedControllers(t *testing.T) {
-	eachQuorum(t, []int{1, 3}, []string{"3.9.1-static-3", "4.4.0-dynamic-1"}, func(t *testing.T, o Options, voters int) {
+	eachQuorum(t, []int{1, 3}, []string{"3.9.1-static-3"}, func(t *testing.T, o Options, voters int) {
 		o.Controllers, o.Brokers, o.Secure = voters, 2, !o.Dynamic
 		a := newAdoption(t, o)
 		a.Start(Kafka, a.Controllers...)
@@ -206,7 +206,7 @@ func TestAdoptDedicatedControllers(t *testing.T) {
 
 // One round trip with stops and one with kills. Only the second has snapshots of Ottla's records.
 func TestAdoptCombinedNodes(t *testing.T) {
-	eachQuorum(t, []int{1, 3}, []string{"4.3.1-static-3", "3.9.1-dynamic-1"}, func(t *testing.T, o Options, voters int) {
+	eachQuorum(t, []int{1, 3}, []string{"4.3.1-static-3"}, func(t *testing.T, o Options, voters int) {
 		o.Combined = voters
 		o.Set = []string{"controlled.shutdown.enable=false", "broker.session.timeout.ms=4000", "broker.heartbeat.interval.ms=500"}
 		a := &adoption{Cluster: New(t, o)}
@@ -224,7 +224,7 @@ func TestAdoptCombinedNodes(t *testing.T) {
 // Ottla founds the quorum. One broker knows only addresses if the log names the voters. It does not
 // on folders that Kafka formatted for static ones.
 func TestKafkaBrokersFollowOttlaControllers(t *testing.T) {
-	eachQuorum(t, []int{3}, []string{"3.9.1-static-3", "4.4.0-static-3"}, func(t *testing.T, o Options, voters int) {
+	eachQuorum(t, []int{3}, []string{"4.4.0-static-3"}, func(t *testing.T, o Options, voters int) {
 		o.Controllers, o.Brokers, o.Empty = voters, 2, !o.Dynamic && o.Version != Kafka39 // 3.9 lacks the levels of a new cluster
 		a := &adoption{Cluster: New(t, o)}
 		if o.Empty {

@@ -50,7 +50,7 @@ var notCompared = regexp.MustCompile(`^kafka_server_brokertopicmetrics_(totalfet
 // TestMetricsMoveAsInKafka sends both programs through the same incidents. Of each name that both have,
 // a gauge must have the same value on the same node, and a counter must grow in the same incidents.
 func TestMetricsMoveAsInKafka(t *testing.T) {
-	for _, version := range []Version{Kafka43, Kafka39} {
+	for _, version := range target.Less([]Version{Kafka43, Kafka39}, []Version{Kafka43}) {
 		t.Run(string(version), func(t *testing.T) {
 			var ofKafka []samples
 			kafka := startWatched(t, version, Kafka)

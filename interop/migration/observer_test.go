@@ -99,7 +99,8 @@ func (m *mixed) metadataFiles(n *Node, pattern string) []string {
 
 // Empty brokers join by Kafka's log and by its snapshot, and one falls behind the log.
 func TestEmptyBrokersJoinKafka(t *testing.T) {
-	for _, o := range []Options{{Version: Kafka39}, {Version: Kafka39, Dynamic: true}, {Version: Kafka44}, {Version: Kafka44, Dynamic: true}} {
+	quorums := []Options{{Version: Kafka39}, {Version: Kafka44, Dynamic: true}, {Version: Kafka39, Dynamic: true}, {Version: Kafka44}}
+	for _, o := range target.Less(quorums, quorums[:2]) {
 		t.Run(fmt.Sprint(o.Version, "-dynamic-", o.Dynamic), func(t *testing.T) {
 			o.Set = []string{"controller.quorum.fetch.max.bytes=1000", "controller.quorum.fetch.snapshot.max.bytes=1000", "metadata.log.max.record.bytes.between.snapshots=30000"}
 			m := newMixed(t, o)
@@ -228,7 +229,8 @@ func (m *mixed) checkControllerSwaps() {
 
 // Ottla takes the folder of a killed Kafka broker, works beside another one, and gives it back.
 func TestBrokerBesideKafka(t *testing.T) {
-	for _, o := range []Options{{Version: Kafka39}, {Version: Kafka44, Dynamic: true}} {
+	quorums := []Options{{Version: Kafka39}, {Version: Kafka44, Dynamic: true}}
+	for _, o := range target.Less(quorums, quorums[:1]) { // TestTrip has brokers beside 4.4
 		t.Run(string(o.Version), func(t *testing.T) {
 			o.Brokers, o.LogDirs, o.Secure, o.HTTP = 2, 2, true, true
 			o.Set = []string{"auto.leader.rebalance.enable=false", "transaction.partition.verification.enable=false", "metadata.log.max.record.bytes.between.snapshots=3000"}

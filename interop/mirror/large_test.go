@@ -25,10 +25,13 @@ import (
 )
 
 // The size of the large cluster. Each topic has one partition, and each group reads three topics.
+var (
+	largeTopics = target.Less(5000, 500)
+	largeGroups = largeTopics
+	largeACLs   = 4 * largeTopics
+)
+
 const (
-	largeTopics   = 5000
-	largeGroups   = 5000
-	largeACLs     = 20_000
 	topicsOfGroup = 3
 	racks         = 3
 	// recordsOfRound go to each topic in a round of writes.

@@ -30,6 +30,9 @@ func TestMoveFromKafka28(t *testing.T) {
 }
 
 func TestMoveFromOttla(t *testing.T) {
+	if !target.Full() {
+		t.Skip("make test-full runs it")
+	}
 	from, to := newOttla(t, 3), newOttla(t, 3).up()
 	m := move{from: from, to: to, link: from.addProxy("PLAINTEXT", 0), protocol: "consumer"}
 	from.up()

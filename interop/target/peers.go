@@ -20,6 +20,14 @@ func Long() bool { return os.Getenv("OTTLA_TEST") == "long" || Full() }
 // under faults, which take longer than a gate may.
 func Full() bool { return os.Getenv("OTTLA_TEST") == "full" }
 
+// Less returns full in the full form, and reduced in the others.
+func Less[T any](full, reduced T) T {
+	if Full() {
+		return full
+	}
+	return reduced
+}
+
 // Missing ends a test whose peer is missing. It skips the test with a message,
 // or fails it if peers are required.
 func Missing(t Scope, what string) {
