@@ -2,6 +2,8 @@
 
 GO       ?= go
 LONG     := OTTLA_TEST=long
+# $(call less,FULL,REDUCED) is the size of a search: test-long runs the reduced one.
+less      = $(if $(filter long,$(OTTLA_TEST)),$2,$1)
 # Compiler and tests have small heaps that grow fast. Fewer collections save CPU time, and cost some memory.
 LESS_GC  := GOGC=300
 SIM      := $(LESS_GC) $(GO) run ./internal/sim/driver
@@ -34,7 +36,7 @@ DIST     := GOTOOLCHAIN=go$(shell cat .go-version) $(GO) run . -root ../.. -out 
 	-image=$(IMAGE) -debs '$(CURDIR)/.peers/debian' -apt-sources '$(abspath $(APT_SOURCES))'
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test check test-long test-long-record test-long-steps cover sim-mirror sim-damage test-full quick unit slowest test-tools race race-all compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short operations-short operations operations-sites year sim sim-bucket sim-durabilities mutants chaos soak migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
+.PHONY: help vulncheck build serve test check test-long test-long-record test-long-steps cover sim-mirror sim-damage test-full quick unit unit-long slowest test-tools race race-rest race-all compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short operations-short operations operations-sites year sim sim-bucket sim-durabilities mutants chaos soak migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
 
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -54,12 +56,16 @@ check: ## what else a change must pass: linters, race detector, simulator, peers
 
 # Each package of interop/ with tests is a step of its own, so that an interrupted run loses little.
 INTEROP_STEPS = $(addprefix interop-of-,top $(sort $(patsubst interop/%/,%,$(dir $(wildcard interop/*/*_test.go)))))
-LONG_STEPS = vulncheck vet-ports unit race-all sim sim-bucket sim-durabilities sim-mirror sim-damage operations operations-sites year mutants mutants-txn \
-	fuzz-short $(INTEROP_STEPS) conformance-short test-tools
+# test-long has three lanes, which run side by side. These steps mostly wait for timers and for nodes that restart.
+WAITING_STEPS = $(addprefix interop-of-,chaos crash damage deploy differential groups kerberos operations txn)
+# No clock decides the result of these, so they get only the CPU that the others leave.
+PATIENT_STEPS = sim sim-bucket sim-durabilities sim-mirror sim-damage operations operations-sites year mutants mutants-txn vet-ports vulncheck
+# The remaining steps are the third lane.
+LONG_STEPS = unit-long race-rest fuzz-short $(INTEROP_STEPS) conformance-short test-tools $(PATIENT_STEPS)
 
-test-long: ## the searches and the heavy peers; skips the steps that this commit has passed; options: STEPS='sim mutants' SINCE=commit AGAIN=1
+test-long: ## each kind of search, and the heavy peers; skips the steps that this commit has passed; options: STEPS='sim mutants' SINCE=commit AGAIN=1
 	@$(LONG) scripts/peers.sh
-	@$(LONG) scripts/long.sh run $(or $(STEPS),$(LONG_STEPS))
+	@$(LONG) WAITING='$(WAITING_STEPS)' PATIENT='$(PATIENT_STEPS)' scripts/long.sh run $(or $(STEPS),$(LONG_STEPS))
 
 test-long-record: ## show on which commit each step of test-long has run; fails unless this commit has passed all; option: SINCE=commit
 	@scripts/long.sh show $(LONG_STEPS)
@@ -67,9 +73,8 @@ test-long-record: ## show on which commit each step of test-long has run; fails 
 test-long-steps:
 	@echo $(LONG_STEPS)
 
-test-full: ## the full form of the tests with peers: every client and matrix, long runs under faults
-	OTTLA_TEST=full scripts/peers.sh
-	cd interop && OTTLA_TEST=full $(GO) test -count=1 -p 1 -timeout 60m ./...
+test-full: ## the steps of test-long in full, for hours: long searches, all mutants, every client and matrix, long runs under faults
+	@OTTLA_TEST=full scripts/steps.sh peers $(LONG_STEPS:fuzz-short=fuzz)
 
 quick: ## the quick check: the Go tests that a change affects, in their short form; installs nothing
 	$(GO) test -short -timeout 25m ./...
@@ -78,12 +83,17 @@ quick: ## the quick check: the Go tests that a change affects, in their short fo
 unit: ## all Go tests in full, without the race detector: also crashes, faults, allocations, tidy and compat
 	$(TEST) $(SLOWEST) ./...
 
+unit-long: ## the packages whose tests have larger inputs or more servers in the long form
+	$(LONG) $(TEST) -timeout 60m $$(grep -rlE '"OTTLA_TEST"|s3test\.(Garage|Azurite)' --include='*_test.go' ./internal | xargs -n1 dirname | sort -u)
+
 race: ## the Go tests with the race detector; of a package with testdata/race.list only the listed tests
 	$(RACE) -exec '"$(CURDIR)/scripts/race-list.sh"' $(RACE_PACKAGES)
 
 # The inputs of the long form would show the detector nothing new.
-race-all: ## all Go tests with the race detector
-	OTTLA_TEST= $(RACE) $(RACE_PACKAGES)
+race-rest: ## the Go tests that race leaves out, with the race detector; in test-long a random third of them
+	OTTLA_TEST= $(RACE) -timeout 60m -exec '"$(CURDIR)/scripts/race-list.sh" -rest $(call less,1,3)' $$(find ./internal -name race.list | sed 's|/testdata/.*||' | sort)
+
+race-all: race race-rest ## all Go tests with the race detector
 
 # A test of whole nodes counts for every package that it runs.
 cover: ## show the share of each package's statements that the Go tests run; option: PACKAGES='./internal/storage/...'
@@ -101,11 +111,10 @@ slowest: ## list the slowest tests of the last unit and race
 compat: ## check that all that a release offered or stored still works
 	$(GO) test -count=1 ./internal/testkit/compat
 
-vet-ports: ## go vet for Linux, macOS and Windows, and with the simulation's build tag
-	GOOS=linux $(GO) vet ./...
-	GOOS=darwin $(GO) vet ./...
-	GOOS=windows $(GO) vet ./...
-	$(GO) vet -tags sim,mutants ./...
+# lint covers the system that it runs on.
+vet-ports: ## go vet for the other two of Linux, macOS and Windows, and for the files with the simulation's build tags
+	for system in $(filter-out $(shell $(GO) env GOOS),linux darwin windows); do GOOS=$$system $(LESS_GC) $(GO) vet ./... || exit; done
+	$(LESS_GC) $(GO) vet -tags sim,mutants $$(grep -rlE '^//go:build (sim|mutants)' ./internal | xargs -n1 dirname | sort -u)
 
 vet: ## go vet over all modules
 	$(GO) vet ./...
@@ -149,8 +158,10 @@ interop-short: peers-short ## one short pass with every client and with Apache K
 interop: peers ## all tests with other clients and Apache Kafka, and of kill -9, power loss, full disk, overload
 	$(INTEROP) ./...
 
+# The go command links the program only if it has changed. Each test process would link it anew.
 interop-of-%: peers
-	$(INTEROP) ./$(filter-out top,$*)
+	$(GO) build -o .test-long/ottla ./cmd/ottla
+	OTTLA_BINARY='$(CURDIR)/.test-long/ottla' $(INTEROP) -timeout $(call less,4h,60m) ./$(filter-out top,$*)
 
 test-tools: peers ## test the programs that measure Ottla and build its releases
 	cd bench && $(GO) test -count=1 ./...
@@ -169,20 +180,20 @@ sim-short: ## simulate the kept plans and fixed seeds
 	$(SIM) -damage -bucket -first 2 -seeds 1
 
 sim: ## simulate clusters under faults, with fresh seeds; options: SEEDS=100 FIRST=seed TWICE=n MINUTES=n HOURS=n JOBS=n BUCKET=1 PROFILE=sick BALANCE=1 DELAYS=1 DURABILITIES=1 MIRROR=1 DAMAGE=1 PLAN=file
-	$(SIM) $(BUCKET:%=-bucket) $(PROFILE:%=-profile %) $(BALANCE:%=-balance) $(DELAYS:%=-delays) $(DURABILITIES:%=-durabilities) $(MIRROR:%=-mirror) $(DAMAGE:%=-damage) $(if $(PLAN),-plans '$(PLAN)' -seeds 0 -shrink 0 -v,-seeds $(or $(SEEDS),100)) $(FIRST:%=-first %) $(TWICE:%=-twice %) $(MINUTES:%=-for %m) $(HOURS:%=-hours %) $(JOBS:%=-jobs %)
+	$(SIM) $(BUCKET:%=-bucket) $(PROFILE:%=-profile %) $(BALANCE:%=-balance) $(DELAYS:%=-delays) $(DURABILITIES:%=-durabilities) $(MIRROR:%=-mirror) $(DAMAGE:%=-damage) $(if $(PLAN),-plans '$(PLAN)' -seeds 0 -shrink 0 -v,-seeds $(or $(SEEDS),$(call less,100,50))) $(FIRST:%=-first %) $(TWICE:%=-twice %) $(MINUTES:%=-for %m) $(HOURS:%=-hours %) $(JOBS:%=-jobs %)
 
-sim-bucket: ## simulate 30 fresh seeds with a bucket
-	$(SIM) -bucket -seeds 30
+sim-bucket: ## simulate fresh seeds with a bucket
+	$(SIM) -bucket -seeds $(call less,30,12)
 
-sim-durabilities: ## simulate 30 fresh seeds with transactions over both durabilities
-	$(SIM) -durabilities -no-lulls -seeds 30
+sim-durabilities: ## simulate fresh seeds with transactions over both durabilities
+	$(SIM) -durabilities -no-lulls -seeds $(call less,30,15)
 
-sim-mirror: ## simulate 30 fresh seeds with a mirror between two clusters
-	$(SIM) -mirror -seeds 30
+sim-mirror: ## simulate fresh seeds with a mirror between two clusters
+	$(SIM) -mirror -seeds $(call less,30,12)
 
-sim-damage: ## simulate 80 fresh seeds with damaged files, 20 of them with a bucket
-	$(SIM) -damage -no-lulls -seeds 60
-	$(SIM) -damage -no-lulls -bucket -seeds 20
+sim-damage: ## simulate fresh seeds with damaged files, also with a bucket
+	$(SIM) -damage -no-lulls -seeds $(call less,60,30)
+	$(SIM) -damage -no-lulls -bucket -seeds $(call less,20,8)
 
 operations-short: ## run fixed sequences of an operator's actions against one application
 	$(OPERATIONS) -sequences 50
@@ -192,16 +203,16 @@ operations-short: ## run fixed sequences of an operator's actions against one ap
 
 # The time is the first seed, so each run has fresh ones.
 operations: ## the same with fresh seeds; options: SEQUENCES=1000 FIRST=seed SITES=2 JOBS=n WITHOUT=action QUOTAS=none
-	$(OPERATIONS) -sites $(or $(SITES),1) -without '$(WITHOUT)' -quotas '$(QUOTAS)' $(JOBS:%=-parallel %) -first $(or $(FIRST),$$(date +%s)000) -sequences $(or $(SEQUENCES),1000) -logs '$(CURDIR)/.sim'
+	$(OPERATIONS) -sites $(or $(SITES),1) -without '$(WITHOUT)' -quotas '$(QUOTAS)' $(JOBS:%=-parallel %) -first $(or $(FIRST),$$(date +%s)000) -sequences $(or $(SEQUENCES),$(call less,1000,250)) -logs '$(CURDIR)/.sim'
 
-operations-sites: ## the same with a standby site, for 300 fresh seeds
-	$(MAKE) operations SITES=2 SEQUENCES=$(or $(SEQUENCES),300)
+operations-sites: ## the same with a standby site
+	$(MAKE) operations SITES=2 SEQUENCES=$(or $(SEQUENCES),$(call less,300,60))
 
 year: ## run a cluster for a year of scaled time, and fail if a figure keeps growing; options: DAYS=366 SHORTEST=6h KEEP=folder
-	$(GO) test -v -count=1 -vet=off -timeout $(if $(SHORTEST),0,60m) ./internal/sim/year -run TestYear -days $(or $(DAYS),366) $(SHORTEST:%=-shortest %) $(KEEP:%=-keep '$(abspath $(KEEP))')
+	$(GO) test -v -count=1 -vet=off -timeout $(if $(SHORTEST),0,2h) ./internal/sim/year -run TestYear -days $(or $(DAYS),366) $(SHORTEST:%=-shortest %) $(KEEP:%=-keep '$(abspath $(KEEP))')
 
-mutants: ## check that the simulator finds each mutant; options: MUTANT=name FIRST=seed
-	$(SIM) -mutants $(MUTANT:%=-mutant %) $(FIRST:%=-first %)
+mutants: ## check that the simulator finds each mutant, in test-long 15 random ones; options: MUTANT=name FIRST=seed
+	$(SIM) -mutants -sample $(call less,0,15) $(MUTANT:%=-mutant %) $(FIRST:%=-first %)
 
 mutants-txn: ## check that the model test of transactions finds each of its mutants
 	$(SIM) -txn-mutants
@@ -257,8 +268,8 @@ vulncheck: ## look for known vulnerabilities, in a pinned database or with DATAB
 fuzz: ## run every fuzz target for FUZZTIME (default 1m)
 	scripts/fuzz.sh $(or $(FUZZTIME),1m)
 
-fuzz-short: ## run every fuzz target for 5 s
-	scripts/fuzz.sh 5s
+fuzz-short: ## run every fuzz target for 3 s, guided only by the coverage of its own package
+	scripts/fuzz.sh -own 3s
 
 golden: ## rewrite the golden files after an intended change, and list new public names; review the diff
 	$(GO) test -count=1 $$(grep -rl '"ottla/internal/testkit/golden"' --include='*_test.go' ./internal | xargs -n1 dirname | sort -u) ./internal/testkit/compat -args -rewrite

@@ -40,6 +40,7 @@ type driver struct {
 	first         uint64
 	seeds, twice  int
 	jobs, shrinks int
+	sample        int
 	limit, search time.Duration
 	plans, mutant string
 	with          []byte
@@ -74,6 +75,7 @@ func main() {
 	flag.BoolVar(&d.noLulls, "no-lulls", false, "skip the seeds whose plan has a lull")
 	flag.StringVar(&d.mutant, "mutant", "", "enable this mutant")
 	flag.BoolVar(&d.mutants, "mutants", false, "search a failing seed for each mutant, or for that of -mutant")
+	flag.IntVar(&d.sample, "sample", 0, "with -mutants, search only for so many mutants, which the first seed draws")
 	flag.BoolVar(&d.txnMutants, "txn-mutants", false, "only check that the model test of package txn catches its mutants")
 	flag.DurationVar(&d.search, "search", 10*time.Minute, "the most CPU time to find one mutant")
 	flag.IntVar(&d.jobs, "jobs", runtime.GOMAXPROCS(0), "the number of workers at a time")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -49,7 +50,7 @@ func catchTxnMutants() error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command("go", "test", "-count=1", "-tags=mutants", "-overlay", index, "-run=TestMutants", "./internal/txn")
+	cmd := exec.Command("go", "test", "-count=1", "-vet=off", "-timeout=1h", "-tags=mutants", "-overlay", index, "-run=TestMutants", "./internal/txn")
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	return cmd.Run()
 }
@@ -59,6 +60,10 @@ func (d *driver) catchMutants() error {
 	names := mutantNames()
 	if d.mutant != "" {
 		names = strings.Split(d.mutant, ",")
+	}
+	if d.sample > 0 {
+		rand.New(rand.NewPCG(d.first, 0)).Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+		names = names[:min(d.sample, len(names))]
 	}
 	d.seeds, d.limit = math.MaxInt, 0
 	fmt.Printf("seeds from %d\n| mutant | caught by | seeds | CPU s |\n|---|---|---|---|\n", d.first)

@@ -20,8 +20,9 @@ import (
 	"ottla/internal/sim/plan"
 )
 
-// hangTimeout ends a worker that loops for ever. A run takes about a second.
-const hangTimeout = 5 * time.Minute
+// hangTimeout ends a worker that loops for ever. A run takes seconds of CPU, but `make test-long`
+// leaves it only what the other steps do not use.
+const hangTimeout = 20 * time.Minute
 
 var crashLine = regexp.MustCompile(`(?m)^(panic|fatal error|SIGQUIT): .*`)
 
