@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -54,4 +55,34 @@ func TestAReadThatEndsEarlySaysSo(t *testing.T) {
 		t.Fatal(err)
 	}
 	ottla(t.Context(), "consume t -e --isolation-level read_committed", func() {}, 0, "ends at offset 1, not 2: a transaction is open")
+}
+
+// onNote is a standard error that calls a function with each text.
+type onNote func(string)
+
+func (f onNote) Write(p []byte) (int, error) {
+	f(string(p))
+	return len(p), nil
+}
+
+func TestACommitWaitsForItsCoordinator(t *testing.T) {
+	t.Parallel()
+	node := ottlatest.Start(t, ottlatest.Nodes(1))
+	restart := sync.OnceFunc(func() { node.Restart(1) })
+	ottla := func(line string, printed onWrite) {
+		t.Helper()
+		streams := Streams{Env: []string{BootstrapEnv + "=" + node.Addr()}, In: strings.NewReader("a\n"), Out: printed, Err: onNote(func(note string) {
+			t.Log(note)
+			if strings.Contains(note, "waiting for its coordinator") {
+				restart()
+			}
+		})}
+		if code := New(streams).Execute(t.Context(), strings.Fields(line+" --timeout 5m")); code != 0 {
+			t.Fatalf("%s: exit %d", line, code)
+		}
+	}
+	ottla("topic create t", func() {})
+	ottla("produce t", func() {})
+	ottla("consume t -e -g g", sync.OnceFunc(func() { node.Kill(1) }))
+	ottla("consume t -e -g g", func() { t.Error("the record is not committed") })
 }

@@ -16,6 +16,7 @@ import (
 	"ottla/internal/client"
 	"ottla/internal/config"
 	"ottla/internal/fetch"
+	"ottla/internal/xsync"
 )
 
 const groupGrammar = `With -g GROUP the command joins that consumer group. The members share the partitions,
@@ -273,6 +274,9 @@ func (r *groupReading) printAll(ctx context.Context, fetches kgo.Fetches) (full 
 // without the member, which rejoins automatically.
 var displaced = []error{kerr.RebalanceInProgress, kerr.IllegalGeneration, kerr.UnknownMemberID, kerr.StaleMemberEpoch}
 
+// commitPause is between two attempts to reach the coordinator.
+const commitPause = 250 * time.Millisecond
+
 // commit commits the last printed record of each partition. A concurrent rebalance is
 // not an error: the partition's next owner reads the records again.
 func (r *groupReading) commit(ctx context.Context, last []*kgo.Record) error {
@@ -280,6 +284,12 @@ func (r *groupReading) commit(ctx context.Context, last []*kgo.Record) error {
 		return nil
 	}
 	err := r.Client.CommitRecords(context.WithoutCancel(ctx), last...)
+	// The client gives up at once if its search for the coordinator meets a dead broker. Only a broker's answer is final.
+	notes, deadline := waitNotes{app: r.app}, time.Now().Add(r.flags.link.timeout)
+	for err != nil && !errors.As(err, new(*kerr.Error)) && time.Now().Before(deadline) && xsync.Sleep(ctx, commitPause) {
+		notes.say("group "+r.flags.group+": ", "waiting for its coordinator")
+		err = r.Client.CommitRecords(context.WithoutCancel(ctx), last...)
+	}
 	switch {
 	case err == nil:
 		return nil
