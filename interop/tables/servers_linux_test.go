@@ -141,7 +141,9 @@ func (s site) startUnity() (url, token string) {
 	s.save("etc/conf/hibernate.properties", "hibernate.connection.driver_class=org.h2.Driver\nhibernate.connection.url=jdbc:h2:mem:unity;DB_CLOSE_DELAY=-1\n")
 	token = s.run("", s.java("unity", "-XX:TieredStopAtLevel=1", "io.unitycatalog.server.security.AdminTokenCommand")...)
 	s.Setenv("UC_SERVER_CREDENTIAL_ENCRYPTION_KEY", base64.StdEncoding.EncodeToString([]byte(s3test.SecretKey[:32])))
-	p := s.spawn(s.java("unity", "-Xmx512m", "-XX:TieredStopAtLevel=1", "io.unitycatalog.server.UnityCatalogServer", "--port", port)...)
+	// After its timeout Unity answers 500, but goes on. The writer would ask again, and Unity would then have the table twice.
+	const noTimeout = "-Dcom.linecorp.armeria.defaultRequestTimeoutMillis=0"
+	p := s.spawn(s.java("unity", "-Xmx512m", "-XX:TieredStopAtLevel=1", noTimeout, "io.unitycatalog.server.UnityCatalogServer", "--port", port)...)
 	api, root := "http://127.0.0.1:"+port+"/api/2.1/unity-catalog/", "s3://"+s3test.Bucket+"/unity"
 	s.await(p, func() bool { return answers(api + "catalogs") })
 	post := func(path, body string, args ...any) {
