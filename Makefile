@@ -84,7 +84,7 @@ unit: ## all Go tests in full, without the race detector: also crashes, faults, 
 	$(TEST) $(SLOWEST) ./...
 
 unit-long: ## the packages whose tests have larger inputs or more servers in the long form
-	$(LONG) $(TEST) -timeout 60m $$(grep -rlE '"OTTLA_TEST"|s3test\.(Garage|Azurite)' --include='*_test.go' ./internal | xargs -n1 dirname | sort -u)
+	OTTLA_TEST=$(or $(OTTLA_TEST),long) $(TEST) -timeout 60m $$(grep -rlE '"OTTLA_TEST"|s3test\.(Garage|Azurite)' --include='*_test.go' ./internal | xargs -n1 dirname | sort -u)
 
 race: ## the Go tests with the race detector; of a package with testdata/race.list only the listed tests
 	$(RACE) -exec '"$(CURDIR)/scripts/race-list.sh"' $(RACE_PACKAGES)

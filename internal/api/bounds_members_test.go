@@ -18,7 +18,7 @@ import (
 // their first checks. So each is built by hand, and must have the expected outcome.
 func TestMembersAreBounded(t *testing.T) {
 	n := 12_000 // the largest window of a share partition
-	if os.Getenv("OTTLA_TEST") != "long" {
+	if os.Getenv("OTTLA_TEST") == "" {
 		n /= 4
 	}
 	withNode(t, map[string]string{

@@ -49,7 +49,7 @@ func (f filling) String() string {
 // TestMembersAreBounded has the APIs that refuse such requests at once.
 func TestEveryAPIIsBounded(t *testing.T) {
 	most := 8 << 20
-	if os.Getenv("OTTLA_TEST") != "long" {
+	if os.Getenv("OTTLA_TEST") == "" {
 		most = race.Less(1<<20/shortForm, 4<<10)
 	}
 	withNode(t, map[string]string{"auto.create.topics.enable": "false", "offsets.topic.num.partitions": "4"}, func(t *testing.T, x *fixture) {

@@ -198,7 +198,7 @@ func TestRestoreContinuesAfterACrashAtAnyIO(t *testing.T) {
 		w.must(first.restore(1))
 		wantErrorWith(t, first.restore(1), "is complete")
 		for _, c := range sample(disks) {
-			if c.point%5 != 0 && os.Getenv("OTTLA_TEST") != "long" {
+			if c.point%5 != 0 && os.Getenv("OTTLA_TEST") == "" {
 				continue
 			}
 			n := &restoration{newTierRig(t, buckets[c.point], 1, "log.dirs=/a,/b"), first.source, first.plan}

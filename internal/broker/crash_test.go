@@ -85,7 +85,7 @@ func crashFrom(t *testing.T, prepare func(w *world), story func(w *world, p *pro
 			defer mu.Unlock()
 			promised := p.copy() // before the clone: what is told later does not count
 			for kept := range 3 {
-				if kept != point%3 && os.Getenv("OTTLA_TEST") != "long" {
+				if kept != point%3 && os.Getenv("OTTLA_TEST") == "" {
 					continue
 				}
 				clone := w.mem.CrashClone(vfs.CrashOptions{Seed: uint64(point), KeepProbability: float64(kept) / 2})

@@ -42,7 +42,7 @@ func TestMillionPassOneThatFails(t *testing.T) {
 	t.Parallel()
 	const batchSize = 500
 	records := 20_000
-	if os.Getenv("OTTLA_TEST") == "long" {
+	if os.Getenv("OTTLA_TEST") != "" {
 		records = 1_000_000
 	}
 	bubble(t, func(t *testing.T, w *world) {

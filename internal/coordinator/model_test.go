@@ -28,7 +28,7 @@ type promise struct {
 //   - nothing that failed to be appended is there.
 func TestModel(t *testing.T) {
 	seeds := uint64(150)
-	if os.Getenv("OTTLA_TEST") == "long" {
+	if os.Getenv("OTTLA_TEST") != "" {
 		seeds = 5000
 	}
 	for seed := range seeds {

@@ -36,7 +36,7 @@ const (
 // everybody behaves, and all partitions have to find an owner.
 func TestClassicSimulation(t *testing.T) {
 	seeds, steps := race.Less[uint64](30, 6), 1500
-	if os.Getenv("OTTLA_TEST") == "long" {
+	if os.Getenv("OTTLA_TEST") != "" {
 		seeds, steps = 600, 4000
 	}
 	for seed := range seeds {

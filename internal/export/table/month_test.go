@@ -113,7 +113,7 @@ func (m *month) compareWithNew() {
 
 func TestMonthOfCommits(t *testing.T) {
 	m, commits, comparisons, maxBytes := newMonth(t), 43_200, 5, 1_200_000
-	if form := race.Less(os.Getenv("OTTLA_TEST"), ""); form != "long" && form != "full" {
+	if race.Less(os.Getenv("OTTLA_TEST"), "") != "full" {
 		t.Parallel()
 		commits, comparisons, maxBytes = 2*expiryStep, 1, 110_000
 		m.catalog.Change(func(t *iceberg.Table) { t.Properties["history.expire.max-snapshot-age-ms"] = "1800000" })
