@@ -49,7 +49,8 @@ func TestProduction(t *testing.T) {
 	r.useSerializers(password)
 	r.useCertificates()
 	r.useIngress(password)
-	run(t, "env", "NODE_PATH="+target.Installed(t, "browser", "node_modules"), "node", "testdata/browse.js", target.Program(t, "chromium"), site)
+	run(t, "bash", "-e", "testdata/own_network.sh",
+		"env", "NODE_PATH="+target.Installed(t, "browser", "node_modules"), "node", "testdata/browse.js", target.Program(t, "chromium"), site)
 	r.checkQueries()
 	r.withoutRestart(r.changeSecrets)
 	r.wantValues(stop())
