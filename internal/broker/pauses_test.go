@@ -20,6 +20,7 @@ func TestPauseCoversTheTopicsOfTheOtherBroker(t *testing.T) {
 	t.Parallel()
 	withTiering(t, 2, func(t *testing.T, r *tierRig) {
 		r.place("t", 1)
+		letExpire() // node 1 saves that its peer has agreed, before it loses power
 		r.own[2] = append(r.own[2], "log.retention.ms=-1", "offsets.retention.minutes=99999")
 		r.restart(2)
 		r.stop(2)
