@@ -7,12 +7,13 @@ import (
 
 // Replayed must get each committed change of the metadata, also those before the first
 // Apply. It notes the topics that were deleted while the node was down, and the first
-// Apply deletes their logs. It does no I/O.
+// Apply deletes their logs. It also notes unclean elections (cuts.go). It does no I/O.
 //
 // Rejected: deleting every folder whose topic is not in the metadata. Metadata that was
 // lost, or restored from an old copy, would take the records with it (M13).
 func (m *Manager) Replayed(_ *metadata.Image, delta *metadata.Delta) {
 	for _, d := range delta.Topics {
+		m.options.cuts.follow(m.options.NodeID, d)
 		if d.New != nil {
 			continue
 		}

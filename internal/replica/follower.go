@@ -174,24 +174,23 @@ func (f *Follower) Append(batches []byte, highWatermark, logStart int64) error {
 
 // Truncate handles the leader's answer that the logs diverge. It truncates the log to the end of the
 // epoch, here or on the leader, whichever is lower (KIP-101, KIP-279). The next fetch may diverge
-// again, in an earlier epoch. Committed records are first copied to .cut files.
+// again, in an earlier epoch. Records that may have been acknowledged are kept (cuts.go).
 func (f *Follower) Truncate(leader EpochEnd) error {
 	p := f.Partition
 	return f.write(func(log *storage.Log) error {
-		to := leader.EndOffset
+		to, elected := leader.EndOffset, p.options.cuts.electionsOf(p)
 		if to == 0 && log.Config().Compact && p.hw.Load() > 0 { // see ReadForFollower
+			if elected == someUnclean { // a leader that began empty answers in the same way
+				f.keep(log.LocalStartOffset())
+			}
 			p.options.Log.Warn("discarding a compacted log to copy the leader's", "topic", p.tp.Topic, "partition", p.tp.Partition, "leader", f.Leader)
 			return log.TruncateFullyAndStartAt(0)
 		}
 		if _, own := log.EpochEnd(leader.LeaderEpoch); own >= 0 {
 			to = min(to, own)
 		}
-		if hw := p.hw.Load(); to < hw {
-			kept := describeKept(log.KeepEnd(to))
-			p.options.Log.Warn("truncating committed records that the leader does not have",
-				"topic", p.tp.Topic, "partition", p.tp.Partition, "offset", to, "high watermark", hw, "leader", f.Leader, "kept", kept)
-			p.options.cuts.note(p.tp.Topic, fmt.Sprintf("offsets %d to %d of %s-%d, which the leader %d lacks; kept: %s",
-				to, hw-1, p.tp.Topic, p.tp.Partition, f.Leader, kept))
+		if to < p.hw.Load() || elected != allClean {
+			f.keep(to)
 		}
 		return p.truncateTo(to)
 	})

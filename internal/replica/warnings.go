@@ -2,10 +2,7 @@ package replica
 
 import (
 	"fmt"
-	"maps"
 	"slices"
-	"sync"
-	"time"
 
 	"ottla/internal/health"
 	"ottla/internal/metadata"
@@ -55,47 +52,4 @@ func (m *Manager) doubtWarnings(node int32) []health.Finding {
 		return nil
 	}
 	return []health.Finding{w}
-}
-
-// cutsNotice is how long health reports a truncation of committed records, so that a daily check sees it.
-const cutsNotice = 24 * time.Hour
-
-// cuts remembers that followers have truncated committed records.
-type cuts struct {
-	// elapsed is Options.Elapsed. Without it, nothing is remembered.
-	elapsed func() time.Duration
-
-	mu     sync.Mutex
-	topics map[string]bool
-	latest string
-	until  time.Duration
-}
-
-func (c *cuts) note(topic, detail string) {
-	if c.elapsed == nil {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.elapsed() >= c.until {
-		c.topics = map[string]bool{}
-	}
-	c.topics[topic], c.latest, c.until = true, detail, c.elapsed()+cutsNotice
-}
-
-func (c *cuts) warnings(node int32) []health.Finding {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.topics == nil || c.elapsed() >= c.until {
-		return nil
-	}
-	return []health.Finding{{
-		Code:    health.RecordsTruncated,
-		Node:    &node,
-		Message: fmt.Sprintf("broker %d has truncated committed records that a new leader lacks", node),
-		Topics:  slices.Sorted(maps.Keys(c.topics)),
-		Detail:  "the latest are " + c.latest,
-		Remedy: "print the .cut files that the node's log names with 'ottla storage dump --print-data-log FILE', " +
-			"produce again what you need, and remove the files",
-	}}
 }
