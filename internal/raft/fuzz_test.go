@@ -138,7 +138,7 @@ func FuzzScan(f *testing.F) {
 		if _, err := file.WriteAt(data, 0); err != nil {
 			t.Fatal(err)
 		}
-		scan, err := scanLog(fsys, testFolder, 10)
+		scan, err := scanLog(fsys, []segmentFile{{path: firstSegment}}, 10)
 		if err != nil {
 			t.Fatal(err)
 		}

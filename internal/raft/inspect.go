@@ -113,7 +113,7 @@ func (l *loading) fold() (*metadata.Image, error) {
 
 // foldSegment applies the valid batches of a segment.
 func (l *loading) foldSegment(img *metadata.Image, segment segmentFile) (*metadata.Image, error) {
-	r, err := openBatches(l.fs, segment.path)
+	r, err := segment.open(l.fs)
 	if err != nil {
 		return nil, err
 	}

@@ -51,6 +51,7 @@ type store struct {
 	// brokerOnly is Options.BrokerOnly. private is never unset, see private.go.
 	brokerOnly bool
 	private    atomic.Bool
+	onRepair   func(file, what string) // Options.Repaired
 
 	mu        sync.Mutex
 	index     index

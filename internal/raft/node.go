@@ -78,7 +78,8 @@ type result struct {
 
 // Open opens the metadata log in Options.Dir, or creates it. No other process
 // may use the folder: the caller holds the lock of the log dir. Files with
-// invalid content are a *CorruptError; nothing is repaired then.
+// invalid content are a *CorruptError, unless the other files hold the same;
+// nothing is repaired then.
 func Open(o Options) (*Node, error) {
 	return open(o, func(l storage.LogOptions) (segmentLog, error) { return storage.OpenLog(l) })
 }

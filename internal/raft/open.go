@@ -2,6 +2,7 @@ package raft
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -29,7 +30,8 @@ var metadataTopicID = [16]byte{15: 1}
 
 // openStore opens the folder of the metadata log, or creates it:
 //
-//  1. Read quorum-state, list the snapshots, scan the log.
+//  1. Read quorum-state, list the snapshots, scan the log. Skip damage
+//     that an intact snapshot covers (covered.go).
 //  2. In an empty folder write the first snapshot, 0-0, with the voters. A
 //     single static voter gets none. Nor does a folder that Kafka began with
 //     static voters.
@@ -42,12 +44,12 @@ var metadataTopicID = [16]byte{15: 1}
 //     corruption, unless a recovery wrote the snapshot.
 //  5. Cut a tail that a power loss tore. Damage that a power loss cannot cause
 //     is corruption, and so is a log that ends before what ProgressFile has noted.
-//  6. Open the log, which syncs it (its tail may be in the page cache only), and
-//     remove leftovers.
+//  6. Remove the skipped damage. Open the log, which syncs it (its tail may be in
+//     the page cache only), and remove leftovers.
 //
 // The records of the snapshot are returned for the owner.
 func openStore(o *Options, open func(storage.LogOptions) (segmentLog, error)) (*store, *snapshot, error) {
-	s := &store{fs: o.FS, folder: filepath.Join(o.Dir, TopicPartition), logger: o.Log, codecs: o.Codecs, brokerOnly: o.BrokerOnly}
+	s := &store{fs: o.FS, folder: filepath.Join(o.Dir, TopicPartition), logger: o.Log, codecs: o.Codecs, brokerOnly: o.BrokerOnly, onRepair: o.Repaired}
 	if err := s.fs.MkdirAll(s.folder, 0o700); err != nil { // it has SCRAM keys and passwords
 		return nil, nil, err
 	}
@@ -85,6 +87,7 @@ type loading struct {
 	ids       []SnapshotID // oldest first
 	leftovers []string
 	scan      *logScan
+	covered   *logScan // the scan that damage below the snapshot has ended, or nil
 	snapshot  *snapshot
 	had       ownProgress
 	reset     bool    // the log is emptied and begins after the snapshot
@@ -109,7 +112,7 @@ func (l *loading) read() error {
 	if l.vote.found {
 		maxEpoch = l.vote.epoch
 	}
-	if l.scan, err = scanLog(l.fs, l.folder, maxEpoch); err != nil {
+	if err := l.readLog(maxEpoch); err != nil {
 		return err
 	}
 	if len(l.ids) > 0 {
@@ -205,38 +208,44 @@ func (l *loading) wasVoter() bool {
 
 // load loads the newest intact snapshot.
 func (l *loading) load() error {
-	var corrupt *CorruptError
-	for i, id := range slices.Backward(l.ids) {
-		snap, err := loadSnapshot(l.fs, l.folder, id, l.codecs)
-		if err == nil {
-			l.snapshot = snap
-			return l.mayFallBack(i, corrupt)
-		}
-		var c *CorruptError
-		if !errors.As(err, &c) {
-			return err
-		}
-		if corrupt == nil {
-			corrupt = c
-		}
+	snap, corrupt, err := l.newestIntact()
+	switch {
+	case err != nil:
+		return err
+	case snap == nil:
+		return corrupt
 	}
-	return corrupt
+	l.snapshot = snap
+	return l.mayFallBack(corrupt)
+}
+
+// newestIntact returns the newest intact snapshot, or nil. corrupt is the damage of the newest one of all.
+func (l *loading) newestIntact() (snap *snapshot, corrupt *CorruptError, err error) {
+	for _, id := range slices.Backward(l.ids) {
+		snap, err := loadSnapshot(l.fs, l.folder, id, l.codecs)
+		damage, damaged := errors.AsType[*CorruptError](err)
+		if !damaged {
+			return snap, corrupt, err
+		}
+		corrupt = cmp.Or(corrupt, damage)
+	}
+	return nil, corrupt, nil
 }
 
 // mayFallBack checks that using an older snapshot instead of the corrupt newest
 // one loses nothing: the log must hold everything from the end of the older one
 // to the end of the newest one.
-func (l *loading) mayFallBack(chosen int, corrupt *CorruptError) error {
+func (l *loading) mayFallBack(corrupt *CorruptError) error {
 	if corrupt == nil {
 		return nil
 	}
-	newest := l.ids[len(l.ids)-1]
-	_, found := l.scan.index.find(l.ids[chosen].EndOffset)
+	chosen, newest := l.snapshot.id, l.ids[len(l.ids)-1]
+	_, found := l.scan.index.find(chosen.EndOffset)
 	if !found || l.scan.end() < newest.EndOffset {
-		corrupt.Reason += fmt.Sprintf("; the snapshot %s is whole, but the log does not lead from there to %s", l.ids[chosen], newest)
+		corrupt.Reason += fmt.Sprintf("; the snapshot %s is whole, but the log does not lead from there to %s", chosen, newest)
 		return corrupt
 	}
-	l.repaired(corrupt.File, fmt.Sprintf("%s; the snapshot %s and the log hold the same, and are used instead", corrupt.Reason, l.ids[chosen]))
+	l.repaired(corrupt.File, fmt.Sprintf("%s; the snapshot %s and the log hold the same, and are used instead", corrupt.Reason, chosen))
 	return nil
 }
 
@@ -358,6 +367,9 @@ func (l *loading) open(open func(storage.LogOptions) (segmentLog, error)) error 
 	if err != nil {
 		return err
 	}
+	if err := l.dropCovered(); err != nil {
+		return err
+	}
 	if l.log, err = open(l.logOptions()); err != nil {
 		return err
 	}
@@ -377,9 +389,9 @@ func (l *loading) dropWrongTopicID() error {
 	return l.fs.Remove(file)
 }
 
-func (l *loading) repaired(file, what string) {
-	if l.options.Repaired != nil {
-		l.options.Repaired(file, what)
+func (s *store) repaired(file, what string) {
+	if s.onRepair != nil {
+		s.onRepair(file, what)
 	}
 }
 

@@ -17,7 +17,8 @@
 // propose.go and core.step hold the inputs, collect.go the outputs, worker.go
 // the slow work, and finish.go the handling of finished work. log.go is raft's
 // storage, index.go its table, entry.go the batches that represent entries.
-// open.go and scan.go open and check the log at start, snapshot.go and
+// open.go and scan.go open and check the log at start, covered.go
+// repairs it, snapshot.go and
 // snapshotter.go write snapshots and shorten the log, voters.go holds the set
 // of voters and quorum_state.go the vote. status.go and metrics.go report the
 // state and the metrics. Transport (transport.go) connects the node to others.

@@ -82,6 +82,8 @@ type Survivor struct {
 	Damage *CorruptError
 
 	o Options
+	// intact is false also if the folder has only damage that a snapshot covers.
+	intact bool
 }
 
 // ReadSurvivor reads the log of o.Dir, whose lock the caller holds. It changes nothing.
@@ -101,7 +103,7 @@ func ReadSurvivor(o Options) (*Survivor, error) {
 	}
 	s := &Survivor{
 		Image: img, Voters: l.lastVoters().Voters, Epoch: max(l.vote.epoch, img.Epoch),
-		Timestamp: max(l.scan.timestamp, l.snapshot.timestamp), Damage: damage, o: o,
+		Timestamp: max(l.scan.timestamp, l.snapshot.timestamp), Damage: damage, o: o, intact: damage == nil && l.covered == nil,
 	}
 	switch {
 	case img.MetadataVersion() == 0 && damage != nil:
@@ -124,7 +126,7 @@ func (s *Survivor) Recover(backup string, records iter.Seq[metadata.Message]) er
 	}
 	offset, now := generationOf(s.Image.Offset+1).next(s.o.NodeID).firstOffset(), s.o.Now().UnixMilli()
 	m := snapshotMeta{id: SnapshotID{offset, s.Epoch + EpochGap}, index: uint64(offset), timestamp: now, voters: newVoters(&s.o)}
-	if err := writeSnapshot(s.o.FS, folder, m, now, records); err != nil || s.Damage == nil {
+	if err := writeSnapshot(s.o.FS, folder, m, now, records); err != nil || s.intact {
 		return err
 	}
 	return s.keepOnly(folder, m.id) // Open would refuse the damaged files before it drops them

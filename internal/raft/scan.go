@@ -46,7 +46,12 @@ type logScan struct {
 	// proof describes why the torn part must have been synced; empty if nothing
 	// proves it.
 	proof string
+	// gap is the segment that ended the scan because it does not follow the one before it.
+	gap *CorruptError
 }
+
+// damage is what has ended the scan early, or nil.
+func (s *logScan) damage() *CorruptError { return cmp.Or(s.torn, s.gap) }
 
 // end is the offset after the last valid batch.
 func (s *logScan) end() int64 { return s.index.next }
@@ -54,6 +59,16 @@ func (s *logScan) end() int64 { return s.index.next }
 type segmentFile struct {
 	path string
 	base int64
+	from int64 // the position of the batch at base; 0 unless damage before it is skipped
+}
+
+// open begins at the batch at base.
+func (f segmentFile) open(fsys vfs.FS) (*batchReader, error) {
+	r, err := openBatches(fsys, f.path)
+	if err == nil {
+		r.pos = f.from
+	}
+	return r, err
 }
 
 // shift renumbers the entries: by is added to every index.
@@ -64,7 +79,7 @@ func (s *logScan) shift(by uint64) {
 	}
 }
 
-// scanLog reads every batch of the log in folder and checks checksums, offsets
+// scanLog reads every batch of the segments and checks checksums, offsets
 // and epochs:
 //
 //  1. Offsets have no gaps. Epochs never decrease and do not exceed maxEpoch,
@@ -80,19 +95,15 @@ func (s *logScan) shift(by uint64) {
 // reported early. The size is limited by the retention of snapshots (100 MiB by
 // default), and the cost is that of the checksum. With a *CorruptError the result has
 // the log before the damage.
-func scanLog(fsys vfs.FS, folder string, maxEpoch int32) (*logScan, error) {
-	s := &logScan{maxEpoch: maxEpoch}
-	var err error
-	if s.segments, err = listSegments(fsys, folder); err != nil {
-		return nil, err
-	}
-	s.index = newIndex(anchor{})
+func scanLog(fsys vfs.FS, segments []segmentFile, maxEpoch int32) (*logScan, error) {
+	s := &logScan{segments: segments, maxEpoch: maxEpoch, index: newIndex(anchor{})}
 	for i, segment := range s.segments {
 		if i == 0 {
 			s.index = newIndex(anchor{offset: segment.base})
 		} else if segment.base != s.end() {
 			s.segments = s.segments[:i]
-			return s, &CorruptError{File: segment.path, Offset: s.end(), Reason: fmt.Sprintf("the segment before it ends at offset %d", s.end())}
+			s.gap = &CorruptError{File: segment.path, Offset: s.end(), Reason: fmt.Sprintf("the segment before it ends at offset %d", s.end())}
+			return s, s.gap
 		}
 		if err := s.scanSegment(fsys, segment); err != nil {
 			return nil, err
@@ -121,14 +132,14 @@ func listSegments(fsys vfs.FS, folder string) ([]segmentFile, error) {
 		if err != nil || base < 0 {
 			continue
 		}
-		segments = append(segments, segmentFile{filepath.Join(folder, e.Name()), base})
+		segments = append(segments, segmentFile{path: filepath.Join(folder, e.Name()), base: base})
 	}
 	return segments, nil
 }
 
 // scanSegment scans one segment.
 func (s *logScan) scanSegment(fsys vfs.FS, segment segmentFile) error {
-	r, err := openBatches(fsys, segment.path)
+	r, err := segment.open(fsys)
 	if err != nil {
 		return err
 	}
@@ -292,29 +303,40 @@ func (r *batchReader) bytes(pos int64, n int) ([]byte, error) {
 // A closer batch proves nothing: a torn group and a flipped bit in the last few
 // KiB look the same. The tail is then cut.
 func (r *batchReader) provenBehind(offset int64) (string, error) {
-	const shortest = record.HeaderLen
-	for pos := r.pos + 1; pos+shortest <= r.size; pos++ {
-		head, err := r.bytes(pos, shortest)
+	invalid := r.pos
+	r.pos++
+	batch, err := r.search(offset, func(b record.Batch) bool {
+		kind, _ := kindOf(b) // an unreadable one counts as data
+		return kind&beginsTerm != 0 || r.pos-invalid >= writeGroupBytes
+	})
+	if batch == nil {
+		return "", err
+	}
+	return fmt.Sprintf("a good batch with offset %d and epoch %d follows at byte %d", batch.BaseOffset(), batch.LeaderEpoch(), r.pos), nil
+}
+
+// search moves pos over any damage to the first intact batch that begins above an offset and is wanted.
+// It returns nil if there is none.
+func (r *batchReader) search(offset int64, wanted func(record.Batch) bool) (record.Batch, error) {
+	for r.pos+record.HeaderLen <= r.size {
+		head, err := r.bytes(r.pos, record.HeaderLen)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
-		if !mayBegin(head, r.size-pos, offset) {
+		if !mayBegin(head, r.size-r.pos, offset) {
+			r.pos++
 			continue
 		}
-		data, err := r.bytes(pos, int(binary.BigEndian.Uint32(head[8:]))+record.OverheadLen)
-		if err != nil {
-			return "", err
-		}
-		batch, err := checkEntryBatch(data)
-		if err != nil {
-			continue
-		}
-		kind, _ := kindOf(batch) // an unreadable one counts as data
-		if kind&beginsTerm != 0 || pos-r.pos >= writeGroupBytes {
-			return fmt.Sprintf("a good batch with offset %d and epoch %d follows at byte %d", batch.BaseOffset(), batch.LeaderEpoch(), pos), nil
+		switch batch, err := r.next(); {
+		case errors.As(err, new(*badBatch)):
+			r.pos++
+		case err != nil || wanted(batch):
+			return batch, err
+		default:
+			r.pos += int64(len(batch))
 		}
 	}
-	return "", nil
+	return nil, nil
 }
 
 // mayBegin tells whether head looks like the header of a later batch that fits

@@ -43,6 +43,8 @@ type verifier struct {
 	folder   string
 	codecs   *record.Codecs
 	problems []inspect.Problem
+	harmless int // how many of the problems a start skips
+	ids      []SnapshotID
 	maxEpoch int32
 	reach    int64 // the highest end offset of a snapshot, damaged ones included
 }
@@ -70,7 +72,7 @@ func (v *verifier) quorumState() error {
 func (v *verifier) start() error {
 	dir := filepath.Dir(v.folder)
 	meta, err := logfile.ReadMetaProperties(v.fs, dir)
-	if err != nil || len(v.problems) > 0 {
+	if err != nil || len(v.problems) > v.harmless {
 		return nil //nolint:nilerr // inspect.Verify reports the error
 	}
 	self := ReplicaKey{meta.NodeID, meta.DirectoryID}
@@ -94,6 +96,7 @@ func (v *verifier) snapshots() error {
 	if err != nil {
 		return err
 	}
+	v.ids = ids
 	for _, id := range ids {
 		v.reach = max(v.reach, id.EndOffset)
 		data, err := vfs.ReadFile(v.fs, id.file(v.folder))
@@ -113,7 +116,7 @@ func (v *verifier) snapshots() error {
 // log checks the batches and their records. A torn tail is a problem only if
 // something proves that it was synced; otherwise a start cuts it.
 func (v *verifier) log() error {
-	scan, err := scanLog(v.fs, v.folder, v.maxEpoch)
+	scan, err := v.scan()
 	if err != nil {
 		return err
 	}
@@ -132,9 +135,25 @@ func (v *verifier) log() error {
 	return nil
 }
 
+// scan reads the log as a start does, and reports the damage that it skips.
+func (v *verifier) scan() (*logScan, error) {
+	l, dir := &loading{store: &store{fs: v.fs, folder: v.folder, codecs: v.codecs}, ids: v.ids}, filepath.Dir(v.folder)
+	if meta, err := logfile.ReadMetaProperties(v.fs, dir); err == nil {
+		l.had = readOwnProgress(v.fs, dir, ReplicaKey{meta.NodeID, meta.DirectoryID})
+	}
+	err := l.readLog(v.maxEpoch)
+	if l.covered != nil {
+		damage := l.covered.damage()
+		damage.Reason += "; a snapshot covers this, and the next start repairs it"
+		_ = v.found(damage) // it returns only other errors
+		v.harmless++
+	}
+	return l.scan, err
+}
+
 // records parses every record of a segment's valid batches.
 func (v *verifier) records(segment segmentFile, scan *logScan) error {
-	r, err := openBatches(v.fs, segment.path)
+	r, err := segment.open(v.fs)
 	if err != nil {
 		return err
 	}
