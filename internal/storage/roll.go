@@ -98,6 +98,16 @@ func (s *segment) firstOnDisk() int64 {
 	return first
 }
 
+// Roll finishes the active segment unless it is empty, and returns the base of the next one.
+func (l *Log) Roll() (base int64, err error) {
+	l.write.Lock()
+	defer l.write.Unlock()
+	if err = l.usable(); err == nil && l.active().size > 0 {
+		_, err = l.roll(l.end, l.config.Load())
+	}
+	return l.end, err
+}
+
 // roll finishes the active segment and starts a new one at base.
 //
 //  1. In durable mode, and in a compacted topic, the old segment is made durable.
