@@ -102,7 +102,7 @@ func (n *Node) openQuorum(context.Context) error {
 		Static: n.formattedStatic(), Now: n.env.Now, Elapsed: n.env.Elapsed, Log: n.env.Log, Codecs: n.codecs,
 		SegmentBytes: m.SegmentBytes, SegmentAge: m.SegmentAge,
 		SnapshotSource: n.controller.Records, SnapshotBytes: m.SnapshotBytes, SnapshotInterval: m.SnapshotInterval,
-		RetentionBytes: m.RetentionBytes, RetentionAge: m.Retention,
+		RetentionBytes: m.RetentionBytes, RetentionAge: m.Retention, ScrubInterval: n.static.Ottla.ScrubInterval,
 		LeaderChanged: n.leaderChanged, BrokerOnly: !n.static.ControllerRole, YieldsWhenSlow: n.demotes, Repaired: n.repairs.Note,
 	})
 	if err != nil {

@@ -52,7 +52,7 @@ var ottlaKeys = []Key{
 		valid(rate{intRange{low: 1 << 20}, "bytes a second, so 125 MiB/s is 131072000"}), used),
 	key("ottla.scrub.interval.ms", Long, "604800000",
 		"Milliseconds in which a broker reads and verifies all its records once, at an even pace. Damage is logged, and "+
-			"repaired from another replica. 0 turns this off.",
+			"repaired from another replica. Every node also checks its metadata log at this interval. 0 turns this off.",
 		atLeast(0), used),
 	key("ottla.repair.accept.loss", Boolean, "false",
 		"Whether a leader gives up damaged or missing records that no replica in sync has, so that consumers can read past them. "+

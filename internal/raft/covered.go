@@ -132,6 +132,9 @@ func (l *loading) splitOff(rest segmentFile) error {
 
 // keepDamaged copies a file to damagedFile. A snapshot has its records, so a failure stops no repair.
 func (s *store) keepDamaged(file string) {
+	if info, err := s.fs.Stat(file); err != nil || info.IsDir() {
+		return // the damage is that a file is missing
+	}
 	kept := filepath.Join(s.folder, damagedFile)
 	if err := copyFile(s.fs, file, kept); err != nil {
 		s.logger.Warn("no copy of a damaged file of the metadata log is kept", "file", file, "error", err)

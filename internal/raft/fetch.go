@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/protocol"
+	"ottla/internal/xsync"
 )
 
 // maxFetchWait bounds how long a Fetch of the metadata log waits.
@@ -162,6 +163,7 @@ func (s *store) read(asked *kmsg.FetchRequestTopicPartition, p *kmsg.FetchRespon
 	case asked.FetchOffset < p.HighWatermark:
 		for batch, err := range s.log.Batches(asked.FetchOffset, p.HighWatermark) {
 			if err != nil {
+				xsync.Signal(s.readFailed)
 				return false, err
 			}
 			if len(p.RecordBatches) > 0 && len(p.RecordBatches)+len(batch) > maxBytes {

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/record"
 	"ottla/internal/storage"
 	"ottla/internal/vfs"
+	"ottla/internal/xsync"
 )
 
 // segmentLog is the part of storage.Log that this package uses.
@@ -27,6 +28,7 @@ type segmentLog interface {
 	AppendAsFollower(batches []byte) error
 	Batches(from, upTo int64) iter.Seq2[record.Batch, error]
 	Flush() error
+	Roll() (int64, error)
 	TruncateTo(offset int64) error
 	TruncateFullyAndStartAt(offset int64) error
 	IncrementStartOffset(to int64) error
@@ -39,7 +41,7 @@ var _ segmentLog = (*storage.Log)(nil)
 // store is raft's storage: the log, the table of its entries, the newest
 // snapshot and the vote. It is an etcd raft.Storage. The goroutine of core
 // calls its methods. At the same time one other goroutine saves, and the
-// snapshotter removes old data. The lock covers memory only.
+// snapshotter removes old data. The lock mu covers memory only.
 type store struct {
 	fs     vfs.FS
 	folder string
@@ -52,6 +54,12 @@ type store struct {
 	brokerOnly bool
 	private    atomic.Bool
 	onRepair   func(file, what string) // Options.Repaired
+	// repair is the damage that the scrubber has found, until a snapshot replaces it (scrub.go).
+	repair atomic.Pointer[repair]
+	// readFailed has a token after a read of the log has failed.
+	readFailed chan struct{}
+	// removing is held while committed batches or snapshots are removed. It comes before mu.
+	removing sync.Mutex
 
 	mu        sync.Mutex
 	index     index
@@ -128,6 +136,10 @@ func (s *store) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 			return nil, etcd.ErrCompacted // retention removed it in the meantime
 		}
 		if err != nil {
+			xsync.Signal(s.readFailed)
+			if from < s.newestSnapshot().id.EndOffset {
+				return nil, etcd.ErrCompacted // raft sends the snapshot instead
+			}
 			return nil, err
 		}
 		if size += uint64(len(batch)); size > maxSize && len(list) > 0 {
@@ -328,6 +340,8 @@ func (s *store) install(id SnapshotID, index uint64) (*snapshot, error) {
 
 // restart empties the log and makes it begin at the end of a snapshot.
 func (s *store) restart(m *snapshotMeta) error {
+	s.removing.Lock()
+	defer s.removing.Unlock()
 	if err := s.log.TruncateFullyAndStartAt(m.id.EndOffset); err != nil {
 		return err
 	}

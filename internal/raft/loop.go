@@ -164,15 +164,17 @@ func (l *loop) takeApplied(r result) error {
 	return l.core.campaignAlone()
 }
 
-// checkpoint makes the idle applier check whether a snapshot is due by time. It does
+// checkpoint makes the idle applier check whether a snapshot is due by time or for a repair. It does
 // so only at some ticks, because waking a goroutine is most of an idle node's work.
 func (l *loop) checkpoint() {
 	l.ticks++
 	if l.ticks%electionTicks != 0 || l.applying || len(l.core.toApply) > 0 {
 		return
 	}
-	if again := !l.snapshotting && !l.core.votersSaved(); again || l.changed { // again: the disk was full
-		l.core.toApply = append(l.core.toApply, &applyTask{saveVoters: again})
+	// The voters are still unsaved if the disk was full.
+	needed := !l.snapshotting && (!l.core.votersSaved() || l.store.repairAt(l.core.applied.offset) != nil)
+	if needed || l.changed {
+		l.core.toApply = append(l.core.toApply, &applyTask{saveVoters: needed})
 	}
 }
 

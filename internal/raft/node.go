@@ -30,7 +30,8 @@ const (
 //	                      └────── results ────┘
 //
 // The loop never waits for a worker. Each worker has at most one piece of work.
-// Work that accumulates meanwhile becomes the next piece.
+// Work that accumulates meanwhile becomes the next piece. A further goroutine
+// checks the files (scrub.go).
 type Node struct {
 	core      *core
 	store     *store
@@ -41,6 +42,7 @@ type Node struct {
 	snapshot       *snapshot // loaded by Open, handed over by Start
 	send           func([]*Message)
 	tick           time.Duration
+	scrubInterval  time.Duration
 	logger         *slog.Logger
 	directory      metadata.UUID
 
@@ -101,8 +103,8 @@ func open(o Options, openLog func(storage.LogOptions) (segmentLog, error)) (*Nod
 	}
 	n := &Node{
 		core: c, store: s, snapshot: snap, retention: newRetention(&o), send: o.Send, tick: o.Tick, logger: o.Log,
-		yieldsWhenSlow: o.YieldsWhenSlow,
-		applier:        newApplier(&o, c), directory: o.DirectoryID,
+		yieldsWhenSlow: o.YieldsWhenSlow, scrubInterval: o.ScrubInterval,
+		applier: newApplier(&o, c), directory: o.DirectoryID,
 		inbox:   make(chan func(*core), inboxSize),
 		closing: make(chan struct{}), served: make(chan struct{}), done: make(chan struct{}),
 		saves: make(chan []*saveTask, 1), applies: make(chan *applyTask, 1), jobs: make(chan *snapshotJob, 1),
@@ -142,6 +144,7 @@ func (n *Node) Start(apply func(Committed) error) error {
 	n.workers.Go(n.saver)
 	n.workers.Go(n.applying)
 	n.workers.Go(n.snapshotter)
+	n.workers.Go(n.scrubber)
 	go n.run()
 	return nil
 }

@@ -49,7 +49,10 @@ var metadataTopicID = [16]byte{15: 1}
 //
 // The records of the snapshot are returned for the owner.
 func openStore(o *Options, open func(storage.LogOptions) (segmentLog, error)) (*store, *snapshot, error) {
-	s := &store{fs: o.FS, folder: filepath.Join(o.Dir, TopicPartition), logger: o.Log, codecs: o.Codecs, brokerOnly: o.BrokerOnly, onRepair: o.Repaired}
+	s := &store{
+		fs: o.FS, folder: filepath.Join(o.Dir, TopicPartition), logger: o.Log, codecs: o.Codecs, brokerOnly: o.BrokerOnly,
+		onRepair: o.Repaired, readFailed: make(chan struct{}, 1),
+	}
 	if err := s.fs.MkdirAll(s.folder, 0o700); err != nil { // it has SCRAM keys and passwords
 		return nil, nil, err
 	}

@@ -17,8 +17,8 @@
 // propose.go and core.step hold the inputs, collect.go the outputs, worker.go
 // the slow work, and finish.go the handling of finished work. log.go is raft's
 // storage, index.go its table, entry.go the batches that represent entries.
-// open.go and scan.go open and check the log at start, covered.go
-// repairs it, snapshot.go and
+// open.go and scan.go open and check the log at start, covered.go and scrub.go
+// repair it, snapshot.go and
 // snapshotter.go write snapshots and shorten the log, voters.go holds the set
 // of voters and quorum_state.go the vote. status.go and metrics.go report the
 // state and the metrics. Transport (transport.go) connects the node to others.
@@ -131,6 +131,10 @@ type Options struct {
 	RetentionBytes int64
 	RetentionAge   time.Duration
 
+	// ScrubInterval is the time between two checks of the files while the node runs
+	// (ottla.scrub.interval.ms). With 0 only a read that fails begins one.
+	ScrubInterval time.Duration
+
 	// Tick is raft's unit of time; 0 is 100 ms. An election begins after 10 to
 	// 20 ticks without a leader, a heartbeat is sent every second tick.
 	Tick time.Duration
@@ -142,7 +146,7 @@ type Options struct {
 	// before anything of the new epoch is applied. It is called by the node's
 	// goroutine and must neither block nor call the Node.
 	LeaderChanged func(leader, epoch int32)
-	// Repaired is told of each damaged file that Open can do without. It may be nil.
+	// Repaired is told of each damaged file that the node has repaired or can do without. It may be nil.
 	Repaired func(file, what string)
 
 	// inspect prevents openStore's steps from writing anything.

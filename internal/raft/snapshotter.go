@@ -75,7 +75,8 @@ func newRetention(o *Options) retention {
 // snapshot writes a snapshot and then removes what retention does not keep. It
 // runs concurrently with everything else, one call at a time.
 func (s *store) snapshot(job *snapshotJob, r retention) error {
-	if job.id.compare(s.newestSnapshot().id) <= 0 {
+	repair := s.repairAt(job.id.EndOffset)
+	if order := job.id.compare(s.newestSnapshot().id); order < 0 || order == 0 && repair == nil {
 		return nil // a snapshot of another voter is newer
 	}
 	job.private = s.private.Load()
@@ -84,6 +85,9 @@ func (s *store) snapshot(job *snapshotJob, r retention) error {
 	}
 	if err := s.learn(job.id, &job.snapshotMeta); err != nil {
 		return err
+	}
+	if repair != nil {
+		return s.finishRepair(repair, job.id)
 	}
 	return s.clean(r, job.nowMs)
 }
@@ -186,6 +190,8 @@ func (s *store) snapshotTimestamp(id SnapshotID) (int64, error) {
 // removed. The snapshot files are removed last, so that a crash in between
 // leaves too much rather than too little.
 func (s *store) removeBefore(id SnapshotID) error {
+	s.removing.Lock()
+	defer s.removing.Unlock()
 	s.mu.Lock()
 	if at, found := s.index.find(id.EndOffset); found {
 		s.index.dropTo(at.index)
