@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/raft"
 	"ottla/internal/replica"
+	"ottla/internal/sim/plan"
 	"ottla/internal/testkit/workload"
 )
 
@@ -32,6 +34,10 @@ func newMetadataChecker(w *world) metadataChecker {
 
 func (c *metadataChecker) applied(m *machine, p *process, img *metadata.Image) {
 	defer withoutNaps()()
+	if c.plan.Profile == plan.Recovery {
+		c.follow(img)
+		return
+	}
 	hash := hashOf(img)
 	if first, ok := c.hashes[img.Offset]; ok {
 		c.check("M5", hash == first, "%s has other metadata at offset %d than a node had before", m.name, img.Offset)
@@ -50,6 +56,19 @@ func (c *metadataChecker) applied(m *machine, p *process, img *metadata.Image) {
 			c.checkDurable(img)
 		}
 	}
+}
+
+// follow only notes and logs the newest image. A recovery of the quorum may take it back to a lower offset.
+func (c *metadataChecker) follow(img *metadata.Image) {
+	if cmp.Or(cmp.Compare(img.Epoch, c.newest.Epoch), cmp.Compare(img.Offset, c.newest.Offset)) <= 0 {
+		return
+	}
+	for _, t := range metadata.Diff(c.newest, img).Topics {
+		if t.New != nil {
+			c.logf("@%d %v", img.Offset, described{t.New, t.New.Partition(0)})
+		}
+	}
+	c.newest = img
 }
 
 func (c *metadataChecker) created(topicID [16]byte) {

@@ -46,7 +46,7 @@ func (c *progressChecker) createTopic(ctx context.Context) error {
 // demand checks all partitions for as long as a fault lasts, which has just begun.
 func (c *progressChecker) demand(f plan.Fault) {
 	for partition := range probeReplicas {
-		go c.watch(f, &probe{world: c.world, partition: int32(partition)})
+		go c.watch(f, &probe{world: c.world, topic: probeTopic, partition: int32(partition)})
 	}
 }
 
@@ -74,40 +74,51 @@ func (c *progressChecker) watch(f plan.Fault, p *probe) {
 // probe writes to one partition with acks=all.
 type probe struct {
 	*world
+	topic     string
 	partition int32
 	leader    int32 // of conn
 	conn      *interbroker.Conn
 }
 
 func (p *probe) state() described {
-	t := p.metadata.newest.TopicByName(probeTopic)
+	t := p.metadata.newest.TopicByName(p.topic)
 	return described{t, t.Partition(p.partition)}
 }
 
 // write fails unless a record is acknowledged promptly.
 func (p *probe) write() error {
+	_, _, err := p.produce(make([]byte, mtu)) // too large for a wrong MTU
+	return err
+}
+
+// produce returns the batch that it has sent, and its offset.
+func (p *probe) produce(value []byte) (record.Batch, int64, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), prompt)
 	defer cancel()
 	if err := p.connect(ctx); err != nil {
-		return err
+		return nil, 0, err
 	}
 	b := record.NewBuilder(record.BuilderOptions{})
-	b.Append(time.Now().UnixMilli(), nil, make([]byte, mtu)) // too large for a wrong MTU
+	b.Append(time.Now().UnixMilli(), nil, value)
 	batch, err := b.Build()
 	if err != nil {
-		return err
+		return nil, 0, err
 	}
 	req := kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: int32(prompt.Milliseconds())}
-	req.Topics = []kmsg.ProduceRequestTopic{{Topic: probeTopic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.partition, Records: batch}}}}
+	req.Topics = []kmsg.ProduceRequestTopic{{Topic: p.topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.partition, Records: batch}}}}
 	resp, err := req.RequestWith(ctx, p.conn)
 	if err != nil {
 		p.close()
-		return err
+		return nil, 0, err
 	}
-	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	answer := resp.Topics[0].Partitions[0]
+	return batch, answer.BaseOffset, kerr.ErrorForCode(answer.ErrorCode)
 }
 
 func (p *probe) connect(ctx context.Context) error {
+	if p.metadata.newest.TopicByName(p.topic) == nil {
+		return errors.New("no such topic")
+	}
 	leader := p.state().Leader
 	switch {
 	case leader == metadata.NoLeader:

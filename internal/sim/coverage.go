@@ -53,6 +53,15 @@ var (
 // no run did.
 func emptyCoverage(p *plan.Plan) map[string]int {
 	coverage := map[string]int{}
+	if p.Profile == plan.Recovery {
+		list(coverage, "", []string{intactLost, onlyCopyGone, offsetReused, foreignRecord, "false-doubt"})
+		list(coverage, "event:", []string{"only-copy-away", "last-copy-destroyed", "victim-leads", "repair-reported"})
+		list(coverage, "step:", plan.RecoveryKinds)
+		for _, r := range remedies {
+			coverage["remedy:"+r.name] = 0
+		}
+		return coverage
+	}
 	list(coverage, "", invariants)
 	list(coverage, plan.Unchecked, unchecked)
 	list(coverage, "event:", events)

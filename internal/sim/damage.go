@@ -24,7 +24,7 @@ func (m *machine) damageFiles(o plan.Operation) {
 	older := m.readFiles(m.disk.mem)
 	time.Sleep(2*time.Second + m.upTo(8*time.Second))
 	if o.Seed%2 == 0 {
-		m.lead() // a new leader epoch, which the older files lack
+		m.lead(workload.Topic) // a new leader epoch, which the older files lack
 	}
 	recorded := m.awaitRecorded(o)
 	m.awaitRepaired()
@@ -42,7 +42,7 @@ func (m *machine) damageFiles(o plan.Operation) {
 	time.Sleep(o.Down)
 	release()
 	m.awaitRepaired()
-	m.lead()
+	m.lead(workload.Topic)
 	m.control()
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
@@ -53,7 +53,7 @@ func (m *machine) damageFiles(o plan.Operation) {
 
 func (m *machine) readFiles(disk vfs.FS) damage.Files {
 	defer withoutNaps()()
-	files, err := damage.Read(disk, m.settings().LogDirs...)
+	files, err := damage.Read(disk, m.logDirs()...)
 	if err != nil {
 		m.fail("operator", "%v", err)
 	}
@@ -181,13 +181,13 @@ func (w *world) commonStart(topic string) int64 {
 
 // lead asks for the elections a few times. It cannot insist: a demoted broker is not elected, and the
 // balancer and a client move leaders too.
-func (m *machine) lead() {
+func (m *machine) lead(topic string) {
 	for try := 0; m.broker && try < 3; try++ {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		err := m.load.Prefer(ctx, m.id)
 		cancel()
 		time.Sleep(200 * time.Millisecond)
-		if err == nil && m.leaderOf(workload.Topic) == m.id {
+		if err == nil && m.leaderOf(topic) == m.id {
 			m.reach("victim-leads")
 			return
 		}

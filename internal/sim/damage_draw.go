@@ -69,12 +69,9 @@ func (m *machine) hitsOnlyCopy(name string, fault damage.Fault, c damage.Change,
 	if path.Ext(name) != logfile.LogSuffix || fault == damage.OlderFolder || fault != damage.Flip && !slices.ContainsFunc(files.ByKind()[damage.Kind(name)], later) {
 		return false
 	}
-	var end int64 // of the damaged batches
-	for b, rest, err := record.Next(files[name]); err == nil; b, rest, err = record.Next(rest) {
-		end = b.NextOffset()
-		if fault == damage.Flip && len(files[name])-len(rest) > commonPrefix(files[name], c.Written[name]) {
-			break
-		}
+	end := batchEnd(files[name], len(files[name])) // of the damaged batches
+	if fault == damage.Flip {
+		end = batchEnd(files[name], commonPrefix(files[name], c.Written[name]))
 	}
 	for _, log := range m.logs {
 		if log.String() == path.Base(path.Dir(name)) && log.end < end {
@@ -82,6 +79,16 @@ func (m *machine) hitsOnlyCopy(name string, fault damage.Fault, c damage.Change,
 		}
 	}
 	return false
+}
+
+// batchEnd returns the offset after the batch that has a byte of a segment, or after the last batch.
+func batchEnd(segment []byte, at int) (end int64) {
+	for b, rest, err := record.Next(segment); err == nil; b, rest, err = record.Next(rest) {
+		if end = b.NextOffset(); len(segment)-len(rest) > at {
+			break
+		}
+	}
+	return end
 }
 
 // soleCompleteReplica is true if a partition was created while its other brokers were down. As the

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,9 +41,11 @@ type machine struct {
 	formerEpoch       int64         // the broker epoch before the present one
 	demotions         int           // in the whole run
 	demotedAt         time.Time
-	awaitsElection    bool     // its hold has ended, and it has not led since
-	process           *process // nil while the node is down
-	keptDown          int      // by so many faults
+	awaitsElection    bool              // its hold has ended, and it has not led since
+	process           *process          // nil while the node is down
+	keptDown          int               // by so many faults
+	own               map[string]string // settings that differ from the plan's
+	mishaps
 }
 
 // process is one life of a node.
@@ -77,6 +80,7 @@ func (w *world) addMachine(roles string) *machine {
 	m := &machine{
 		world: w, id: id, name: fmt.Sprint(w.prefix, id), disk: disk{mem: vfs.NewMem()},
 		roles: roles, broker: strings.Contains(roles, "broker"), voter: strings.Contains(roles, "controller"),
+		own: map[string]string{}, mishaps: mishaps{hurt: map[string]bool{}},
 	}
 	if w.plan.Volume != nil {
 		m.disk.volume = newVolume(w.plan.Volume.Uncounted)
@@ -129,7 +133,12 @@ func (m *machine) config() (*config.Broker, error) {
 		settings["log.retention.ms"] = "3000"
 	}
 	maps.Copy(settings, m.plan.Settings)
+	maps.Copy(settings, m.own)
 	return config.Load(config.Sources{Flags: settings})
+}
+
+func (m *machine) logDirs() []string {
+	return strings.Split(cmp.Or(m.own["log.dirs"], m.plan.Settings["log.dirs"], dataDir), ",")
 }
 
 // settings returns the configuration of any node.
@@ -178,7 +187,9 @@ func (m *machine) serve(p *process) error {
 		return err
 	}
 	m.logf("%s has started", m.name)
-	go m.inspect(p)
+	if m.plan.Profile != plan.Recovery { // there, committed records and metadata may be lost
+		go m.inspect(p)
+	}
 	return p.node.Wait()
 }
 
@@ -199,6 +210,8 @@ func (m *machine) exited(p *process, err error) {
 	switch {
 	case p.stopping:
 		p.stoppedCleanly = err == nil && !p.hadDiskFault
+	case m.plan.Profile == plan.Recovery && (m.damaged || m.superseded): // the operator must act
+		m.messages = append(m.messages, message{m, fmt.Sprint(err)})
 	case m.superseded && errors.Is(err, raft.ErrSuperseded):
 		m.superseded = false
 		m.replaceDisk()

@@ -264,7 +264,16 @@ func (m *machine) recoverQuorum(plan.Operation) {
 	}
 }
 
-func (m *machine) runRecovery(execute bool) (r *datadir.Recovery) {
+func (m *machine) runRecovery(execute bool) *datadir.Recovery {
+	r, err := m.tryRecovery(execute)
+	if err != nil {
+		m.fail("operator", "the recovery on %s: %v", m.name, err)
+		return &datadir.Recovery{}
+	}
+	return r
+}
+
+func (m *machine) tryRecovery(execute bool) (r *datadir.Recovery, err error) {
 	cfg, err := m.config()
 	if err == nil {
 		env := broker.Env{Now: time.Now, FS: m.disk.mem, Dial: m.net.Host("operator").Dial, Seed: m.rand.Uint64()}
@@ -273,9 +282,5 @@ func (m *machine) runRecovery(execute bool) (r *datadir.Recovery) {
 	if err == nil && len(r.Obstacles) > 0 {
 		err = fmt.Errorf("%v", r.Obstacles)
 	}
-	if err != nil {
-		m.fail("operator", "the recovery on %s: %v", m.name, err)
-		return &datadir.Recovery{}
-	}
-	return r
+	return r, err
 }

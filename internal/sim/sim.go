@@ -3,6 +3,7 @@
 //
 // Start reading at Run. machine.go starts and kills nodes, disk.go is their disk and volume.go its queue,
 // faults.go and network.go inject the faults, operator.go does maintenance, damage.go damages files.
+// recovery.go lets events coincide, after which the operator of remedies.go does what the messages say.
 // bucket.go is the object store, from which disaster.go restores a cluster. mirror.go runs a second
 // cluster. The files check_*.go check the invariants inside the nodes. Package history checks what the clients saw.
 package sim
@@ -92,6 +93,9 @@ type world struct {
 	calm, uncleanSettled bool
 	// rebuilt is set when the cluster is one that was restored from the bucket.
 	rebuilt bool
+	// ledger and messages are those of the profile Recovery.
+	ledger   []*topicLedger
+	messages []message
 }
 
 // Run runs a plan until its end or the first violation. Call it in a synctest
@@ -163,6 +167,10 @@ func (w *world) startAll() {
 }
 
 func (w *world) play() {
+	if w.plan.Profile == plan.Recovery {
+		w.playRecovery()
+		return
+	}
 	if !w.plan.Early {
 		w.converge("before the faults", w.load.AwaitProgress)
 	}
@@ -341,6 +349,9 @@ func (l logWriter) Write(line []byte) (int, error) {
 	_, err := fmt.Fprintf(l.world.Log, "%9.4f %s %s", time.Since(l.world.began).Seconds(), l.source, line)
 	if l.source == "sim" { // its report of a violation may quote a node's line
 		return len(line), err
+	}
+	if l.world.ledger != nil && bytes.Contains(line, []byte("remedy=")) {
+		l.world.messages = append(l.world.messages, message{l.machine(), string(bytes.TrimSpace(line))})
 	}
 	if bytes.Contains(line, []byte("a hanging transaction")) {
 		l.world.fail("hanging-transaction", "%s: %s", l.source, line) // the node ends it, which would hide its cause

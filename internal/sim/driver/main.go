@@ -205,7 +205,7 @@ func (d *driver) draw(seed uint64) plan.Plan {
 	if damage {
 		p.DrawDamage()
 	}
-	if d.balance || d.mutant == "" && p.Volume == nil && plan.Balances(seed) {
+	if d.balance || d.mutant == "" && p.Volume == nil && p.Topics == nil && plan.Balances(seed) {
 		p.DrawBalance()
 	}
 	if d.delays || strings.HasPrefix(d.mutant, "delay-") || d.mutant == "" && p.Profile == "" && p.Mirror == nil && plan.Delays(seed) {
@@ -223,6 +223,12 @@ func (d *driver) report(o outcome) error {
 		fmt.Printf("  it also fails with the clients %v and %d of the %d faults\n", small.plan.Clients, len(small.plan.Faults), len(o.plan.Faults))
 		for _, f := range small.plan.Faults {
 			fmt.Println("   ", f)
+		}
+	}
+	if len(small.plan.Operations) < len(o.plan.Operations) {
+		fmt.Printf("  it also fails with %d of the %d operations\n", len(small.plan.Operations), len(o.plan.Operations))
+		for _, step := range small.plan.Operations {
+			fmt.Println("   ", step)
 		}
 	}
 	name := filepath.Join(workDir, fmt.Sprint("seed-", o.plan.Seed))

@@ -41,7 +41,7 @@ func (p *Plan) DrawDamage() {
 	p.Damage, p.Operations, p.Lossy, p.Early = &Damage{}, nil, 0, false
 	for range 2 + r.IntN(3) {
 		node := pick(r, 1+r.IntN(len(p.Roles)), Controller, Leader)
-		p.Operations = append(p.Operations, Operation{pick(r, DamageKinds...), node, between(r, 50*time.Millisecond, 10*time.Second), uint64(r.Uint32())})
+		p.Operations = append(p.Operations, Operation{Kind: pick(r, DamageKinds...), Node: node, Down: between(r, 50*time.Millisecond, 10*time.Second), Seed: uint64(r.Uint32())})
 	}
 	calm := r.IntN(2) == 0
 	p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool {

@@ -1,8 +1,10 @@
 package plan
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -14,6 +16,12 @@ type Operation struct {
 	// Down is how long a stopped node stays so. Seed decides the details.
 	Down time.Duration
 	Seed uint64
+	// Damage limits a DamageFile.
+	Damage
+}
+
+func (o Operation) String() string {
+	return strings.TrimSpace(fmt.Sprintf("%s of %s %s %s", o.Kind, targetName(o.Node), o.Fault, o.File))
 }
 
 // The kinds of operation.
@@ -47,7 +55,7 @@ func (p *Plan) drawOperations(r *rand.Rand) {
 	}
 	for _, kind := range kinds {
 		node := 1 + r.IntN(len(p.Roles))
-		p.Operations = append(p.Operations, Operation{kind, pick(r, node, node, Controller, Leader), between(r, 10*time.Millisecond, 5*time.Second), uint64(r.Uint32())})
+		p.Operations = append(p.Operations, Operation{Kind: kind, Node: pick(r, node, node, Controller, Leader), Down: between(r, 10*time.Millisecond, 5*time.Second), Seed: uint64(r.Uint32())})
 	}
 	p.Lossy, p.Settings["ottla.durability"] = 0, "fsync"
 	if len(p.Roles) == 1 || slices.Contains(kinds, ReplaceNode) { // these would assign replicas to the first brokers again

@@ -4,6 +4,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -44,6 +45,8 @@ type Plan struct {
 	Profile Profile `json:",omitempty"`
 	// Volume is nil but in the profile Volumes.
 	Volume *Volume `json:",omitempty"`
+	// Topics has the replicas of each topic of the profile Recovery. A topic has one partition.
+	Topics [][]int32 `json:",omitempty"`
 	// Bucket is nil for a cluster without one.
 	Bucket *Bucket `json:",omitempty"`
 	// Mirror is nil without a second cluster.
@@ -140,11 +143,11 @@ type Fault struct {
 }
 
 func (f Fault) String() string {
-	target := map[int]string{Controller: "the controller", Leader: "the leader", Catalog: "the catalog's leader", All: "all"}[f.Node]
-	if target == "" {
-		target = fmt.Sprint("n", f.Node)
-	}
-	return fmt.Sprintf("at %v: %s of %s for %v", f.At, f.Kind, target, f.For)
+	return fmt.Sprintf("at %v: %s of %s for %v", f.At, f.Kind, targetName(f.Node), f.For)
+}
+
+func targetName(node int) string {
+	return cmp.Or(map[int]string{Controller: "the controller", Leader: "the leader", Catalog: "the catalog's leader", All: "all"}[node], fmt.Sprint("n", node))
 }
 
 // Unchecked begins the names in Result.Coverage of invariants that have no check.

@@ -16,10 +16,11 @@ const (
 	Sick     Profile = "sick"     // one sick node of three at a time; writes must go on (N1)
 	Overload Profile = "overload" // no sick node; none may be demoted (N2)
 	Volumes  Profile = "volumes"  // many partitions on slow, equal volumes; latency must return to normal
+	Recovery Profile = "recovery" // events coincide, and an operator follows the remedies; no intact record may be lost
 )
 
 // Profiles lists all profiles.
-var Profiles = []Profile{Mixed, Sick, Overload, Volumes}
+var Profiles = []Profile{Mixed, Sick, Overload, Volumes, Recovery}
 
 // The parts of an overload. They are planned like faults.
 const (
@@ -54,6 +55,8 @@ func (p *Plan) DrawProfile(profile Profile) {
 		p.drawSick(r)
 	case Volumes:
 		p.drawVolumes(r)
+	case Recovery:
+		p.drawRecovery(r)
 	default:
 		p.drawOverload(r)
 	}
