@@ -130,6 +130,11 @@ func (m *machine) checkOvertaken(p *process, changed func(dir string) bool) {
 	}
 }
 
+// checkBlame is called when a node doubts a log or reports a damaged file. Crashes alone must cause neither.
+func (m *machine) checkBlame(how string) {
+	m.check("false-doubt", m.damaged || m.wiped || m.catalogLost, "%s has no damaged file: %s", m.name, how)
+}
+
 // checkRemoval checks that a snapshot of the metadata is removed only when another
 // one is durable.
 func (m *machine) checkRemoval(name string) {

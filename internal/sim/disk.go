@@ -47,6 +47,9 @@ func (m *machine) mount() vfs.FS {
 		if e.Op == vfs.OpRemove {
 			m.checkRemoval(e.Path)
 		}
+		if e.Op == vfs.OpCreate && path.Ext(e.Path) == logfile.DoubtSuffix {
+			m.checkBlame("it creates " + e.Path)
+		}
 		if e.Op&opSyncs != 0 {
 			if m.disk.beforeSync != nil {
 				m.disk.beforeSync(e.Path)

@@ -364,7 +364,7 @@ func (l logWriter) Write(line []byte) (int, error) {
 	if bytes.Contains(line, []byte("found a damaged file")) {
 		m := l.machine()
 		m.reach("repair-reported")
-		m.check("false-doubt", m.damaged || m.wiped || m.catalogLost, "%s has no damaged file: %s", m.name, bytes.TrimSpace(line))
+		m.checkBlame(string(bytes.TrimSpace(line)))
 	}
 	if bytes.Contains(line, []byte("the balancer moves a partition")) {
 		gone := bytes.Contains(line, []byte(placement.BrokerGone))
