@@ -337,7 +337,7 @@ func (c *fetchCall) read(f *fetched, evictedBytes int) {
 		Offset: f.want.offset, MaxBytes: max(0, min(int(f.want.maxBytes), c.maxBytes-c.bytes)), MinOne: c.bytes == 0 && !c.withheld,
 		Isolation: c.isolation, CurrentLeaderEpoch: c.epochOf(f.want), LastFetchedEpoch: f.want.lastFetchedEpoch,
 		AnyReplica: c.version >= 11 || c.req.ReplicaID == debugConsumer, SkipEmpty: c.req.ReplicaID != debugConsumer,
-		EvictedBytes: evictedBytes,
+		WholeLog: c.req.ReplicaID == debugConsumer, EvictedBytes: evictedBytes,
 	})
 	if f.err != nil && f.want.offset >= f.read.LogStart && errors.Is(f.err, storage.ErrOffsetOutOfRange) {
 		f.err = c.h.unlessReplaced(f.err)

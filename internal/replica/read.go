@@ -51,6 +51,8 @@ type ReadOptions struct {
 	LastFetchedEpoch int32
 	// AnyReplica allows a follower in the ISR to answer (KIP-392).
 	AnyReplica bool
+	// WholeLog allows any follower to answer a ReadUncommitted, from all that it stores. It is for tools and repairs.
+	WholeLog bool
 	// SkipEmpty leaves out batches that compaction has emptied; see storage.Log.SkipEmpty.
 	SkipEmpty bool
 	// EvictedBytes is what the response already holds of evicted records; see Tier.FetchBytes.
@@ -104,6 +106,8 @@ func (p *Partition) Read(o ReadOptions) (Read, error) {
 			err = p.readEvicted(&r, o)
 		}
 		return r, err
+	case o.WholeLog && o.Isolation == ReadUncommitted && errors.Is(err, ErrNotLeader):
+		return p.readWholeLog(o)
 	case o.AnyReplica && errors.Is(err, ErrNotLeader):
 		return p.readAsFollower(o)
 	}
@@ -120,6 +124,21 @@ func (p *Partition) readAsFollower(o ReadOptions) (Read, error) {
 	}
 	r, err := p.read(f.Epoch, o)
 	if r.Diverging != nil || errors.Is(err, storage.ErrOffsetOutOfRange) || errors.Is(err, storage.ErrEvicted) {
+		return Read{}, p.notLeader()
+	}
+	return r, err
+}
+
+// readWholeLog also reads above the follower's high watermark, which may be old, and tells if the log lacks
+// the offset. A repair must learn either before it gives records up.
+func (p *Partition) readWholeLog(o ReadOptions) (Read, error) {
+	f := p.Follower()
+	if f == nil || p.restoring() {
+		return Read{}, p.notLeader()
+	}
+	o.Isolation = LogEnd
+	r, err := p.read(f.Epoch, o)
+	if errors.Is(err, storage.ErrEvicted) {
 		return Read{}, p.notLeader()
 	}
 	return r, err
