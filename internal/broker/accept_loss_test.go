@@ -74,6 +74,50 @@ func TestLeaderGivesUpOnlyWhatNoReplicaHas(t *testing.T) {
 	}, acceptLoss)
 }
 
+// Broker 2 cannot fetch past the damage that nobody can repair, and so never gets in sync.
+func TestReplicaOutOfSyncLendsItsRecords(t *testing.T) {
+	t.Parallel()
+	onReplicas(t, []int32{1, 2}, func(_ *testing.T, r *replicaSet) {
+		r.write("first")
+		r.write("second")
+		r.powerOff(2) // its high watermark is not saved
+		r.awaitISR(1)
+		r.write("third")
+		r.write("fourth")
+		r.stop(1)
+		r.rot(1, "t-0", "second")
+		r.rot(1, "t-0", "third")
+		r.own[1] = append(r.own[1], acceptLoss)
+		r.start(2, 1)
+		r.awaitValues(1, "first", "second", "fourth")
+		r.awaitValues(2, "first", "second", "fourth")
+	}, "min.insync.replicas=1")
+}
+
+// Within the leader's damaged range, the other replica has damage, then a record, and then its end.
+func TestRecordBetweenDamageAndTheEndOfAReplicaIsKept(t *testing.T) {
+	t.Parallel()
+	onReplicas(t, []int32{1, 2}, func(_ *testing.T, r *replicaSet) {
+		damaged := []string{"second", "third", "fourth", "fifth", "sixth", "seventh"}
+		r.write("first")
+		for i, value := range damaged {
+			if i == 2 {
+				r.stop(2)
+			}
+			r.write(value)
+		}
+		r.write("last")
+		r.stop(1)
+		for _, value := range damaged {
+			r.rot(1, "t-0", value)
+		}
+		r.rot(2, "t-0", "second")
+		r.own[1] = append(r.own[1], acceptLoss)
+		r.start(2, 1)
+		r.awaitValues(1, "first", "third", "last")
+	}, "min.insync.replicas=1")
+}
+
 // Only the first start notices that the last records are missing, and begins a new segment after them.
 func TestMissingLastRecordsAreGivenUpAfterAnotherStart(t *testing.T) {
 	t.Parallel()

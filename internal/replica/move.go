@@ -76,11 +76,21 @@ func (m *Manager) resumeMoves() error {
 	return m.saveMoves()
 }
 
-// Others returns the other replicas in the ISR.
-func (p *Partition) Others() []int32 {
+// Others returns the other replicas of a partition: those in the ISR, and the rest on brokers that are not fenced.
+func (m *Manager) Others(p *Partition) (inSync, behind []int32) {
+	img := m.image.Load()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(p.state.isr), func(id int32) bool { return id == p.node })
+	for _, id := range p.state.replicas {
+		switch broker := img.Broker(id); {
+		case id == p.node:
+		case slices.Contains(p.state.isr, id):
+			inSync = append(inSync, id)
+		case broker != nil && !broker.Fenced:
+			behind = append(behind, id)
+		}
+	}
+	return inSync, behind
 }
 
 // ErrMoveChanged means that a copy is no longer wanted.

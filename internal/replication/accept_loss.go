@@ -10,11 +10,12 @@ import (
 	"sync"
 
 	"ottla/internal/health"
+	"ottla/internal/protocol"
 	"ottla/internal/storage"
 )
 
 // acceptedLoss records which offsets the repairs have given up under ottla.repair.accept.loss. With
-// that key, a leader gives up the records that no replica in sync has. Followers with the same damage
+// that key, a leader gives up the records that no running replica has. Followers with the same damage
 // then repair their logs from the leader as usual.
 type acceptedLoss struct {
 	mu sync.Mutex
@@ -34,7 +35,7 @@ type lostRange struct {
 
 // errMayHaveRecords marks a fetch that failed without the other replica saying that it lacks the
 // records.
-var errMayHaveRecords = errors.New("it may have the records")
+var errMayHaveRecords = errors.New("it may have the records, so none are given up until it answers or is stopped")
 
 // findAllDamage reads all logs if loss is accepted. After a clean stop, damage is otherwise known
 // only when a consumer has stopped at it.
@@ -61,8 +62,11 @@ func (c *copier) mayGiveUp(err error) bool {
 }
 
 // giveUp fills the offsets from the end of the copy to end with an empty batch, or only to the first
-// offset that another replica has.
-func (c *copier) giveUp(f *storage.Future, end int64) error {
+// offset that another replica has. refusal is the error of borrow at the end of the copy.
+//
+// The search skips offsets, and would miss the records between the damage of another replica and its log
+// end. So it also stops where that damage ends, and the copy asks again from there.
+func (c *copier) giveUp(f *storage.Future, end int64, refusal error) error {
 	from := f.EndOffset()
 	to := min(end, from+math.MaxInt32/2) // a batch and its segment count offsets in 31 bits
 	if to <= from {
@@ -74,7 +78,7 @@ func (c *copier) giveUp(f *storage.Future, end int64) error {
 		if errors.Is(err, errMayHaveRecords) {
 			failure = err
 		}
-		return err == nil || failure != nil
+		return err == nil || failure != nil || errors.Is(refusal, protocol.CorruptMessage) && !errors.Is(err, protocol.CorruptMessage)
 	})
 	if failure != nil {
 		return failure

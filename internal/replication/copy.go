@@ -1,14 +1,10 @@
 package replication
 
 import (
-	"cmp"
-	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"time"
 
-	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 	"ottla/internal/storage/logfile"
@@ -23,10 +19,6 @@ const (
 	// nearBytes ends the catching up: once a step copies no more than this, appends are stopped for the
 	// rest.
 	nearBytes = 256 << 10
-	// borrowBytes is what one fetch takes from another replica.
-	borrowBytes = 1 << 20
-	// anyReplica is the replica id of Kafka's tools, which followers answer, too.
-	anyReplica = -2
 )
 
 // moves carries out the moves between log dirs, one at a time.
@@ -84,20 +76,24 @@ func (s *Service) repairs(m *replica.Manager) {
 				continue
 			}
 			c := copier{service: s, replicas: m, partition: p}
-			if err := c.probe(offset); err != nil && !c.mayGiveUp(err) {
+			err := c.probe(offset)
+			if err != nil && !c.acceptsLoss() {
 				continue // copying is useless until a replica has the records
 			}
 			file := log.Path()
 			if ranges := log.Damaged(); len(ranges) > 0 {
 				file = ranges[0].File
 			}
-			if err := c.run(log.DirID()); err == nil {
+			if err == nil || c.mayGiveUp(err) {
+				err = c.run(log.DirID())
+			}
+			if err == nil {
 				s.o.Metrics.Repairs.Add(1)
 				c.logRepair(file, offset)
 			} else if s.ctx.Err() == nil {
 				pause := min(max(repairInterval, 2*failed[log].pause), copyPause)
 				failed[log] = retry{s.o.Elapsed() + pause, pause}
-				s.o.Log.Error("cannot repair a partition", "log", p.Log().Path(), "error", err, "next try in", pause)
+				s.o.Log.Error("cannot repair a partition", "log", log.Path(), "error", err, "next try in", pause)
 			}
 		}
 	}
@@ -156,7 +152,7 @@ func (c *copier) catchUp(f *storage.Future) error {
 		if acceptsLoss { // followers cannot fetch past damage, so it may hold back the high watermark
 			goal = c.partition.Log().EndOffset()
 		}
-		if c.borrowsAll && f.EndOffset() < goal && c.borrow(f.EndOffset(), f.Fill) == nil {
+		if c.borrowsAll && f.EndOffset() < goal && c.borrow(f.EndOffset(), false, f.Fill) == nil {
 			continue
 		}
 		n, err := f.Copy(goal)
@@ -188,20 +184,15 @@ func (c *copier) fill(f *storage.Future, end int64) error {
 		c.borrowsAll = true
 		return f.Restart()
 	}
-	err := c.borrow(f.EndOffset(), f.Fill)
+	err := c.borrow(f.EndOffset(), c.acceptsLoss(), f.Fill)
 	if errors.Is(err, storage.ErrOtherBatches) && !c.borrowsAll {
 		c.borrowsAll = true
 		return f.Restart()
 	}
 	if err != nil && c.mayGiveUp(err) {
-		return c.giveUp(f, end)
+		return c.giveUp(f, end, err)
 	}
 	return err
-}
-
-// probe returns nil if another replica in sync can serve an offset, and otherwise the error of borrow.
-func (c *copier) probe(offset int64) error {
-	return c.borrow(offset, func([]byte) error { return nil })
 }
 
 // delay counts copied bytes and returns how long the throttle wants to wait.
@@ -210,68 +201,4 @@ func (c *copier) delay(bytes int) time.Duration {
 		return 0
 	}
 	return c.throttle.Add(bytes)
-}
-
-// borrow fetches committed batches from offset on from another replica in the ISR, and passes them to
-// use. It tries one replica after the other until use returns nil.
-func (c *copier) borrow(offset int64, use func([]byte) error) error {
-	errs := []error{fmt.Errorf("no other replica in sync has offset %d", offset)}
-	for _, broker := range c.partition.Others() {
-		batches, err := c.fetchFrom(broker, offset)
-		if err == nil {
-			err = use(batches)
-		}
-		if err == nil {
-			return nil
-		}
-		if !errors.Is(err, protocol.CorruptMessage) && !errors.Is(err, protocol.OffsetOutOfRange) && !errors.Is(err, protocol.OffsetNotAvailable) {
-			err = fmt.Errorf("%w: %w", errMayHaveRecords, err)
-		}
-		errs = append(errs, fmt.Errorf("broker %d: %w", broker, err))
-	}
-	return errors.Join(errs...)
-}
-
-func (c *copier) fetchFrom(broker int32, offset int64) ([]byte, error) {
-	o := &c.service.o
-	ctx, cancel := context.WithTimeout(c.service.ctx, o.Config().Replication.SocketTimeout)
-	defer cancel()
-	conn, err := o.Connect(ctx, broker)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	context.AfterFunc(ctx, conn.Close)
-	k := keyOf(c.partition)
-	req := protocol.FetchRequest{ReplicaID: anyReplica, ReplicaEpoch: -1, SessionEpoch: -1, MaxWaitMillis: 1000, MinBytes: 1, MaxBytes: borrowBytes}
-	req.Add(k.topic, protocol.FetchPartition{
-		Index: k.partition, CurrentLeaderEpoch: c.partition.LeaderEpoch(), FetchOffset: offset,
-		LastFetchedEpoch: replica.NoEpoch, LogStartOffset: -1, MaxBytes: borrowBytes,
-	})
-	if err := beginFetch(ctx, conn, &req); err != nil {
-		return nil, err
-	}
-	var response protocol.FetchReader
-	if _, err := beginResponse(ctx, conn, &response); err != nil {
-		return nil, err
-	}
-	return recordsOf(&response, k)
-}
-
-var errOtherPartition = errors.New("the response has a partition that was not requested")
-
-// recordsOf returns the records of a response that must name only one partition.
-func recordsOf(response *protocol.FetchReader, k key) ([]byte, error) {
-	var records []byte
-	code := protocol.None
-	for p := response.Next(); p != nil; p = response.Next() {
-		if (key{p.Topic, p.Index}) != k {
-			return nil, errOtherPartition
-		}
-		records, code = append(records, p.Records...), p.Error
-	}
-	if len(records) == 0 && response.Err() == nil {
-		return nil, cmp.Or(code, protocol.OffsetNotAvailable)
-	}
-	return records, response.Err()
 }

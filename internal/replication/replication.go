@@ -4,7 +4,7 @@
 // replica makes the decisions.
 //
 // Start reading at Service, then fetcher.go, then isr.go. copy.go moves and repairs
-// logs. FollowerSession is the leader's side.
+// logs, with borrow.go. FollowerSession is the leader's side.
 package replication
 
 import (

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/vfs"
@@ -151,6 +152,64 @@ func TestBorrowedRecordsMustBeOfTheRequestedPartition(t *testing.T) {
 			x.Error(err)
 		}
 	})
+}
+
+func TestWhatAReplicaOutOfSyncSaysOfDamagedRecords(t *testing.T) {
+	refusal := func(code protocol.Code) func(*fixture) answer {
+		return func(*fixture) answer { return answer{ErrorCode: int16(code)} }
+	}
+	for name, c := range map[string]struct {
+		answer func(*fixture) answer // nil closes the connection
+		fenced bool
+		want   string
+	}{
+		"the same epoch": {answer: func(x *fixture) answer { return x.records(0, 0, 5, 0) }, want: "has them"},
+		"another epoch":  {answer: func(x *fixture) answer { return x.records(0, 0, 4, 1) }, want: "lacks them"},
+		"a shorter log":  {answer: refusal(protocol.OffsetOutOfRange), want: "lacks them"},
+		"a refusal":      {answer: refusal(protocol.NotLeaderOrFollower), want: "may have them"},
+		"no answer":      {want: "may have them"},
+		"stopped":        {fenced: true, want: "lacks them"},
+	} {
+		inBubble(t, func(x *fixture) {
+			x.Commit(&metadata.RegisterBrokerRecord{BrokerID: 2, BrokerEpoch: 10, Fenced: c.fenced})
+			repair, result := copier{service: x.service, replicas: x.Replicas, partition: x.elect(0, 1, 5, 1)}, make(chan error, 1)
+			go func() { result <- repair.probe(0) }()
+			synctest.Wait()
+			if len(x.conns) > 0 {
+				x.conn = <-x.conns
+				x.readFetch()
+				if c.answer != nil {
+					x.send(x.response(c.answer(x)))
+				}
+				x.must(x.conn.Close())
+			}
+			got := "has them"
+			if err := <-result; errors.Is(err, errMayHaveRecords) {
+				got = "may have them"
+			} else if err != nil {
+				got = "lacks them"
+			}
+			if got != c.want {
+				x.Errorf("%s: it %s, want: it %s", name, got, c.want)
+			}
+		})
+	}
+}
+
+func TestReplicaThatMissedATombstoneIsTheLastResort(t *testing.T) {
+	inBubble(t, func(x *fixture) {
+		repair := copier{partition: x.elect(0, 1, 5, 1)}
+		gap := x.batch(3, 5, nil) // a follower cannot tell what compaction has removed before it
+		x.must(errors.Join(repair.partition.Log().InheritRemovals(gap, 10), repair.partition.Log().AppendAsFollower(gap)))
+		for _, c := range []struct {
+			highWatermark    int64
+			lastResort, fits bool
+		}{{1, false, false}, {1, true, true}, {10, false, true}} {
+			if _, err := repair.fitting(2, borrowed{x.batch(0, 5, nil), c.highWatermark}, c.lastResort); (err == nil) != c.fits {
+				x.Errorf("%+v: %v", c, err)
+			}
+		}
+	}, "log.cleanup.policy=compact")
 }
 
 func TestFailedPartitionIsFetchedAgain(t *testing.T) {
