@@ -124,14 +124,14 @@ func (n *Node) assignDirs(ctx context.Context) {
 }
 
 // reportLost waits until the metadata shows which replicas lack records, so that none of them is elected
-// when the broker is unfenced. assignDirs must be running.
+// when the broker is unfenced, and where the others are, so that none of them is passed over. assignDirs must be running.
 func (n *Node) reportLost(ctx context.Context) error {
 	if !n.static.BrokerRole || n.controller.Image().MetadataVersion() < metadata.DirectoriesLevel {
 		return nil
 	}
 	return n.repeat(ctx, "report the replicas that lack records", func() (bool, error) {
 		published, _ := n.publisher.published()
-		return published >= n.epoch && !n.replicas.Unreported(), nil
+		return published >= n.epoch && !n.replicas.Unreported() && !n.replicas.Misplaced(), nil
 	})
 }
 

@@ -111,6 +111,24 @@ func TestLastLeaderThatLacksItsEndIsRepaired(t *testing.T) {
 	}
 }
 
+func TestElectionThatCoversTheDamageIsClean(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"a short segment", "a damaged end", "an older folder"} {
+		t.Run(name, func(t *testing.T) {
+			onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
+				endFaults[name](r, 1, r.writeInTwoEpochs())
+				r.start(1, 2, 3)
+				r.agree(1, 2, 3)
+				for _, id := range allThree {
+					if r.warns(id, "unclean_election") || r.warns(id, "records_truncated") {
+						t.Errorf("findings: %v", r.nodes[id].findings())
+					}
+				}
+			}, "min.insync.replicas=1", quickPreference)
+		})
+	}
+}
+
 func TestLongestIntactLogLeadsIfAllLackTheirEnd(t *testing.T) {
 	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
@@ -174,8 +192,7 @@ func TestEndThatIsPutBackIsServed(t *testing.T) {
 	}
 }
 
-// Without a comparison of logs, the controller would elect the last leader as soon as it is back.
-func TestLastLeaderStaysLostIfLogsAreNotCompared(t *testing.T) {
+func TestDamagedLogAloneWinsNoAllowedElection(t *testing.T) {
 	t.Parallel()
 	onReplicas(t, allThree, func(_ *testing.T, r *replicaSet) {
 		endFaults["a short segment"](r, 1, r.writeInTwoEpochs())

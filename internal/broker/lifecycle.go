@@ -134,7 +134,7 @@ func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
 		if n.static.Ottla.Durability == config.Fsync {
 			mode.MaxSupportedVersion = 1
 		}
-		req.Features = append(req.Features, mode, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureLogEnds})
+		req.Features = append(req.Features, mode, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureLogEnds, MaxSupportedVersion: controller.LogEndsVersion})
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureTopicDurability})
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureStatus})
 		req.Features = append(req.Features, controller.MemoryFeature(n.static.Ottla.MemoryMax)...)
@@ -177,6 +177,7 @@ func (n *Node) heartbeat(ctx context.Context, wantShutdown bool) (*kmsg.BrokerHe
 	req.OfflineLogDirs, req.CordonedLogDirs = n.offlineDirs(), n.cordonedDirs()
 	if ends := n.replicas.LogEnds(maxLogEnds); len(ends) > 0 {
 		req.UnknownTags.Set(protocol.LogEndsTag, protocol.AppendLogEnds(nil, ends))
+		req.UnknownTags.Set(protocol.LogDoubtsTag, protocol.AppendLogDoubts(nil, ends))
 	}
 	status := n.status()
 	if n.hasPeers() {

@@ -93,3 +93,39 @@ func TestLongestLogThatRunsWinsAnUncleanElection(t *testing.T) {
 		r.agree(2, 3)
 	}, pageCache, "unclean.leader.election.interval.ms=1000")
 }
+
+// Broker 1 lags, broker 2 has lost the last of its records, and broker 3 stays eligible but never returns.
+func TestUncleanElectionTakesTheDamagedLogIfItIsLongest(t *testing.T) {
+	t.Parallel()
+	onReplicas(t, allThree, func(_ *testing.T, r *replicaSet) {
+		r.write("early")
+		r.agree(1, 2, 3)
+		r.stop(1)
+		r.write("late")
+		r.agree(2, 3)
+		older := r.folderOf(2)
+		r.connect(2).mustProduce("t", 0, "damaged")
+		r.stop(3)
+		r.stop(2)
+		endFaults["a damaged end"](r, 2, older)
+		r.start(1, 2)
+		r.wantLeader(metadata.NoLeader)
+		r.connect(1).electUnclean("t")
+		r.agree(1, 2)
+		r.awaitWarning(2, "unclean_election")
+	}, "min.insync.replicas=2", "ottla.journal.bytes=0")
+}
+
+func TestAllowedUncleanElectionTakesTheLongestLog(t *testing.T) {
+	t.Parallel()
+	onReplicas(t, allThree, func(_ *testing.T, r *replicaSet) {
+		r.stop(2)
+		r.write("not on 2")
+		r.agree(1, 3)
+		r.stop(3)
+		r.stop(1)
+		r.start(2, 3)
+		r.configure(kmsg.ConfigResourceTypeTopic, "t", "unclean.leader.election.enable", "true")
+		r.agree(2, 3)
+	}, "min.insync.replicas=1", "unclean.leader.election.interval.ms=1000")
+}

@@ -61,6 +61,8 @@ func (n *Node) publish(img *metadata.Image, delta *metadata.Delta) {
 	if len(delta.Brokers) > 0 { // a controlled shutdown waits for the offsets of all brokers
 		n.publisher.reach(img.Offset)
 		xsync.Signal(n.beatSoon)
+	} else if len(delta.Topics) > 0 && n.replicas.HasLogEnds() { // an election may wait for them
+		xsync.Signal(n.beatSoon)
 	}
 }
 

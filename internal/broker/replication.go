@@ -30,14 +30,19 @@ func (n *Node) openReplicas() {
 	n.replicas = replica.NewManager(replica.Options{
 		NodeID: n.static.NodeID, Storage: n.storage, Durability: n.static.Ottla.Durability, TopicConfig: n.topicConfig, Pause: n.pauseDisputed,
 		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs, ChooseDir: n.dirOfMove, SetBack: n.setBack.Load,
-		Elapsed: n.clock.Elapsed, Repaired: n.repairs.Note, ComparesLogs: func(img *metadata.Image, p *metadata.Partition) bool {
-			return !n.transport.KafkaLeads() && controller.ComparesLogs(img, p.Replicas)
-		},
+		Elapsed: n.clock.Elapsed, Repaired: n.repairs.Note, ComparesLogs: n.comparesLogs,
+		StoppedCleanly: func() bool { return n.previousEpoch > epochAfterLoss && !n.setBack.Load() },
 	})
 	n.replicas.Hold(n.static.HeldTopics)
 	n.controller.Subscribe(n.replicas.Replayed)
 	n.controller.Subscribe(n.compareLastRun)
 	n.replication.Start(n.replicas)
+}
+
+// comparesLogs is replica.Options.ComparesLogs.
+func (n *Node) comparesLogs(img *metadata.Image, p *metadata.Partition, uncleanElections bool) bool {
+	return !n.transport.KafkaLeads() && controller.ComparesLogs(img, p.Replicas) &&
+		(p.Incomplete() && !uncleanElections || controller.AlwaysCompare(img, n.voterIDs()))
 }
 
 // registeredEpoch is the broker epoch of this process in the metadata, -1 for none.

@@ -68,6 +68,7 @@ func (n *Node) registerController(ctx context.Context) error {
 	req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{Name: controller.FeatureACLs})
 	req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{Name: controller.FeatureBalance})
 	req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{Name: controller.FeaturePolicies})
+	req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{Name: controller.FeatureLogEnds})
 	return n.repeat(ctx, "register as a controller", func() (bool, error) {
 		if level := n.controller.Image().MetadataVersion(); level < controllersLevel || n.controllerRegistered() {
 			return level > 0, nil

@@ -15,7 +15,7 @@ const maxTimedElections = 1000
 
 // RunElections holds the periodic elections until ctx is done, whenever this
 // controller is active: of preferred leaders (auto.leader.rebalance.enable), and
-// unclean ones for topics that allowed them after they had lost their leader.
+// unclean ones that no heartbeat with log ends has caused, as beside Apache Kafka.
 func (c *Controller) RunElections(ctx context.Context) {
 	preferred := time.NewTicker(c.o.Config.Metadata.LeaderRebalanceInterval)
 	defer preferred.Stop()

@@ -4,20 +4,19 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/xsync"
 )
 
-// ElectLeaders elects preferred leaders, or any live replica for leaderless partitions
-// (KIP-460).
+// ElectLeaders elects preferred leaders, or the longest log that runs for leaderless
+// partitions (KIP-460).
 func (c *Controller) ElectLeaders(ctx context.Context, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
-	resp, err := submitWithin(ctx, c, req.TimeoutMillis, func(v *view) (outcome[*kmsg.ElectLeadersResponse], error) {
-		records, resp, err := electLeaders(v, req)
-		return outcome[*kmsg.ElectLeadersResponse]{records: records, reply: resp}, err
-	})
+	resp, err := c.electWhenTold(ctx, req)
 	if err == nil {
 		return resp
 	}
@@ -34,17 +33,42 @@ func (c *Controller) ElectLeaders(ctx context.Context, req *kmsg.ElectLeadersReq
 	return resp
 }
 
-func electLeaders(v *view, req *kmsg.ElectLeadersRequest) ([]metadata.Message, *kmsg.ElectLeadersResponse, error) {
+// logEndsPause is the time between two attempts of an election that waits for log ends.
+const logEndsPause = 100 * time.Millisecond
+
+// electWhenTold postpones all elections of a request while one lacks a log end. Within a session each
+// broker either sends a heartbeat or is fenced. After that time, only the elections that still wait fail.
+func (c *Controller) electWhenTold(ctx context.Context, req *kmsg.ElectLeadersRequest) (*kmsg.ElectLeadersResponse, error) {
+	began, timeout := c.o.Elapsed(), time.Duration(req.TimeoutMillis)*time.Millisecond
+	patience := min(timeout/2, 2*c.o.Config.Metadata.BrokerSessionTimeout)
+	for waited := time.Duration(0); ; waited = c.o.Elapsed() - began {
+		resp, err := submitWithin(ctx, c, int32((timeout - waited).Milliseconds()), func(v *view) (out outcome[*kmsg.ElectLeadersResponse], err error) {
+			records, resp, untold, err := electLeaders(v, req)
+			if !untold || waited >= patience {
+				out.records, out.reply = records, resp
+			}
+			return out, err
+		})
+		if resp != nil || err != nil {
+			return resp, err
+		}
+		if !xsync.Sleep(ctx, min(logEndsPause, patience)) {
+			return nil, protocol.RequestTimedOut
+		}
+	}
+}
+
+// electLeaders sets untold if an election has failed because it lacks a log end.
+func electLeaders(v *view, req *kmsg.ElectLeadersRequest) (records []metadata.Message, _ *kmsg.ElectLeadersResponse, untold bool, _ error) {
 	kind := electPreferred
 	switch {
 	case req.Version == 0, req.ElectionType == 0:
 	case req.ElectionType == 1:
 		kind = electEmpty
 	default:
-		return nil, nil, protocol.Errorf(protocol.InvalidRequest, "Unknown election type %d", req.ElectionType)
+		return nil, nil, false, protocol.Errorf(protocol.InvalidRequest, "Unknown election type %d", req.ElectionType)
 	}
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
-	var records []metadata.Message
 	for name, partitions := range electionsAsked(v, req) {
 		t := kmsg.NewElectLeadersResponseTopic()
 		t.Topic = name
@@ -53,6 +77,7 @@ func electLeaders(v *view, req *kmsg.ElectLeadersRequest) ([]metadata.Message, *
 			if m != nil {
 				records = append(records, m)
 			}
+			untold = untold || errors.As(err, new(untoldError))
 			// If all partitions were requested, omit those that need no election.
 			if req.Topics != nil || !errors.Is(err, protocol.ElectionNotNeeded) {
 				t.Partitions = append(t.Partitions, electedPartition(p, err))
@@ -61,9 +86,9 @@ func electLeaders(v *view, req *kmsg.ElectLeadersRequest) ([]metadata.Message, *
 		resp.Topics = append(resp.Topics, t)
 	}
 	if req.Topics == nil { // the caller cannot split it, and each election stands alone
-		return records, resp, nil
+		return records, resp, untold, nil
 	}
-	return records, resp, bounded(records)
+	return records, resp, untold, bounded(records)
 }
 
 // electionsAsked yields the requested partitions by topic. A null topic list means all
@@ -120,9 +145,17 @@ func electLeader(v *view, name string, index int32, kind election) (metadata.Mes
 		return m, nil
 	case kind == electPreferred:
 		return nil, withText(protocol.PreferredLeaderNotAvailable)
+	case len(change.chosen.untold) > 0:
+		return nil, untoldError{protocol.Errorf(protocol.EligibleLeadersNotAvailable,
+			"Broker %d runs, but has not told where its log ends. Try again, or stop that broker to elect a leader without its records.", change.chosen.untold[0])}
 	}
 	return nil, withText(protocol.EligibleLeadersNotAvailable)
 }
+
+// untoldError marks the refusal of an election that a heartbeat may yet make possible.
+type untoldError struct{ error }
+
+func (e untoldError) Unwrap() error { return e.error }
 
 func electedPartition(p int32, err error) kmsg.ElectLeadersResponseTopicPartition {
 	out := kmsg.NewElectLeadersResponseTopicPartition()

@@ -1,151 +1,86 @@
 package controller
 
 import (
-	"maps"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
 
-// When the ISR and the ELR are empty, no replica is known to have all committed records. The
-// longest log then leads, as in the unclean recovery of KIP-966:
+// When no replica that runs is known to have all committed records, the longest log leads, as in the
+// unclean recovery of KIP-966. Every such election is this one:
 //
-//  1. Each broker sends the ends of such logs with its heartbeats. They are valid for its broker
-//     epoch and the partition's leader epoch. A new controller gets them again.
-//  2. The election waits for the last leader, and for every other replica on a registered broker,
-//     unless its log dir is offline.
+//  1. It waits for the log end of each replica that runs, unless that broker never sends it (log_ends.go).
+//  2. Unless it is an unclean election that was allowed or asked for, it also waits until the ISR and
+//     the ELR are empty, and the last leader and all registered brokers of the partition run.
 //  3. The highest leader epoch of the last record wins, then the highest offset.
+//  4. The election is unclean, unless the ends prove that the winner has all committed records.
 //
 // Rejected: the last leader, as in Kafka. After a crash of all brokers that is the one which
 // returns last, whatever it has lost. Also rejected: waiting only for the former members of the
 // ELR. The first broker to return leaves an ISR that is still large enough, so it never is one.
 
-// FeatureLogEnds is registered by the brokers that do step 1. It is never finalized.
-const FeatureLogEnds = "ottla.log.ends"
-
-type partitionID struct {
-	topic metadata.UUID
-	index int32
+// choice is the outcome of an election.
+type choice struct {
+	leader int32
+	// alone is true if the leader was not in the ISR or the ELR. It replaces both.
+	alone bool
+	// unclean is true if the leader may lack committed records.
+	unclean bool
+	// followsLastLeader is true if the leader has the last leader's log, or a longer one.
+	followsLastLeader bool
+	// untold are the brokers for whose log ends the election waits in step 1.
+	untold []int32
 }
 
-// logEnds is what one incarnation of a broker has sent. It is immutable.
-type logEnds map[partitionID]protocol.LogEnd
-
-// sentLogEnds returns the log ends of all brokers that have sent any.
-func (c *Controller) sentLogEnds() (all map[int32]logEnds) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for id, s := range c.sessions {
-		if len(s.logEnds) == 0 {
-			continue
-		}
-		if all == nil {
-			all = map[int32]logEnds{}
-		}
-		all[id] = s.logEnds
+// chooseLongest chooses among the replicas that run. There is at least one.
+func (c *partitionChange) chooseLongest(running []int32) choice {
+	none, ends := choice{leader: metadata.NoLeader}, c.logEnds()
+	last, allRun := c.lastLeaderAmong(running), c.allRun()
+	if c.election < electUnclean && (!c.incomplete() || last == nil || !allRun) {
+		return none
 	}
-	return all
+	if none.untold = c.untold(running, ends); len(none.untold) > 0 {
+		return none
+	}
+	longest := ends.Longest(union(last, running))
+	intact := func(id int32) bool { return ends[id].Doubt == nil }
+	switch {
+	case c.election < electUnclean && ends[longest].Offset == protocol.LogIsGone:
+		return none // an operator must put the folders back, or ask for an empty partition
+	case c.election == electUnclean && !allRun && !slices.ContainsFunc(running, intact):
+		return none // the config accepts a replica that lags, but a damaged disk needs no such hurry
+	}
+	return choice{
+		leader: longest, alone: true, unclean: !ends.ProvesComplete(longest, c.replicas),
+		// While a partition recovers, another replica may have led since the recorded one.
+		followsLastLeader: last != nil && (allRun || intact(last[0]) && !c.old.Recovering),
+	}
 }
 
-// noteLogEnds adds the log ends of a heartbeat to the session and to v, and returns them.
-func (c *Controller) noteLogEnds(v *view, req *kmsg.BrokerHeartbeatRequest) []protocol.LogEnd {
-	value, _ := protocol.Tag(&req.UnknownTags, protocol.LogEndsTag)
-	sent := protocol.ParseLogEnds(value)
-	if len(sent) == 0 || v.checkBrokerEpoch(req.BrokerID, req.BrokerEpoch) != nil {
-		return nil
-	}
-	ends := logEnds{}
-	maps.Copy(ends, v.logEnds[req.BrokerID])
-	for _, e := range sent {
-		ends[partitionID{e.TopicID, e.Partition}] = e
-	}
-	maps.DeleteFunc(ends, func(_ partitionID, e protocol.LogEnd) bool { return v.awaiting(e) == nil })
-	c.mu.Lock()
-	if s := c.sessions[req.BrokerID]; s != nil {
-		s.logEnds = ends
-	}
-	c.mu.Unlock()
-	v.logEnds = c.sentLogEnds()
-	return sent
-}
+// incomplete tells whether the change leaves the ISR and the ELR empty.
+func (c *partitionChange) incomplete() bool { return c.elr && len(c.isr)+len(c.targetELR) == 0 }
 
-// awaiting returns the partition whose election needs a log end, or nil.
-func (v *view) awaiting(e protocol.LogEnd) *metadata.Partition {
-	if t := v.img.TopicByID(e.TopicID); t != nil {
-		if p := t.Partition(e.Partition); p != nil && p.Incomplete() && p.LeaderEpoch == e.LeaderEpoch {
-			return p
-		}
+// lastLeaderAmong returns a list of the last leader, or nil.
+func (c *partitionChange) lastLeaderAmong(running []int32) []int32 {
+	if last := c.old.LastKnownELR; c.elr && len(last) == 1 && slices.Contains(running, last[0]) {
+		return last
 	}
 	return nil
 }
 
-// electLongest decides the elections that log ends have made possible.
-func electLongest(v *view, sent []protocol.LogEnd) (records []metadata.Message) {
-	decided := map[*metadata.Partition]bool{}
-	for _, e := range sent {
-		if p := v.awaiting(e); p != nil && !decided[p] {
-			decided[p] = true
-			if m := v.change(v.img.TopicByID(e.TopicID), p).build(); m != nil {
-				records = append(records, m)
-			}
-		}
-	}
-	return records
-}
-
-// logEnd returns what a replica has sent in the current leader epoch.
-func (c *partitionChange) logEnd(replica int32) (protocol.LogEnd, bool) {
-	e, sent := c.view.logEnds[replica][partitionID{c.topic, c.old.ID}]
-	return e, sent && e.LeaderEpoch == c.old.LeaderEpoch
-}
-
-// ComparesLogs tells whether an election without ISR and ELR waits for the log ends of these replicas.
-// It does not beside Apache Kafka, which would never send them.
-func ComparesLogs(img *metadata.Image, replicas []int32) bool {
-	return len(replicas) > 1 && img.Feature(metadata.FeatureELRVersion) >= 1 && !slices.ContainsFunc(replicas, func(id int32) bool {
-		b := img.Broker(id)
-		return b != nil && !hasFeature(b, FeatureLogEnds)
+// allRun tells whether step 2 has no broker to wait for. Beside Apache Kafka it waits for none.
+func (c *partitionChange) allRun() bool {
+	return !ComparesLogs(c.view.img, c.replicas) || !slices.ContainsFunc(c.replicas, func(id int32) bool {
+		b := c.view.img.Broker(id)
+		return b != nil && (!b.Active() || id == c.leaving || id == c.uncleanShutdown)
 	})
 }
 
-// awaitsLogEnds tells whether step 2 goes on. It also does if all replicas have lost their logs: an
-// operator must put the folders back, or ask for an empty partition.
-func (c *partitionChange) awaitsLogEnds() bool {
-	if !ComparesLogs(c.view.img, c.replicas) {
-		return false
-	}
-	for _, id := range c.replicas {
-		_, sent := c.logEnd(id)
-		if b := c.view.img.Broker(id); b != nil && (!b.Active() || c.acceptable(id) && !sent) {
-			return true
-		}
-	}
-	best, _ := c.logEnd(c.longest(c.old.LastKnownELR[0]))
-	return best.Offset == protocol.LogIsGone
-}
-
-// longest returns the acceptable replica with the longest log. It is preferred unless
-// another one is known to have a longer log.
-func (c *partitionChange) longest(preferred int32) int32 {
-	best, sent := c.logEnd(preferred)
-	if !sent {
-		return preferred
-	}
-	for _, id := range c.replicas {
-		if e, sent := c.logEnd(id); sent && c.acceptable(id) && longer(e, best) {
-			preferred, best = id, e
-		}
-	}
-	return preferred
-}
-
-// longer compares only the offsets if a log has no record: retention may have emptied it.
-func longer(a, b protocol.LogEnd) bool {
-	if a.LastEpoch != b.LastEpoch && min(a.LastEpoch, b.LastEpoch) >= 0 {
-		return a.LastEpoch > b.LastEpoch
-	}
-	return a.Offset > b.Offset
+// untold returns the replicas that run, and will send their log ends but have not.
+func (c *partitionChange) untold(running []int32, ends protocol.LogEnds) []int32 {
+	return slices.DeleteFunc(slices.Clone(running), func(id int32) bool {
+		_, told := ends[id]
+		return told || len(c.replicas) == 1 || !sendsLogEnd(c.view.img.Broker(id), c.incomplete())
+	})
 }

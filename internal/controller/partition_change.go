@@ -15,7 +15,7 @@ const (
 	electOnline election = iota
 	// electPreferred takes the first replica if it can lead.
 	electPreferred
-	// electUnclean takes any live replica when none is in sync: records may be lost.
+	// electUnclean takes the longest log that runs when none is in sync: records may be lost.
 	electUnclean
 	// electEmpty is electUnclean with a last resort: a replica whose log is gone, on a
 	// broker that runs. Only an operator asks for it.
@@ -30,9 +30,8 @@ const (
 //  2. When the ISR falls below min.insync.replicas, the members that leave become
 //     eligible leader replicas (ELR). They hold every committed record, because
 //     nothing is committed below that size. At or above it, the ELR is empty.
-//  3. The leader is elected from the ISR, or from the ELR if the ISR is empty. If both
-//     are empty, the longest log is chosen (longest_log.go). The last resort is any live
-//     replica, if the topic allows it.
+//  3. The leader is elected from the ISR, or from the ELR if the ISR is empty. If none
+//     of them runs, the longest log may be chosen (longest_log.go).
 //  4. The fields that changed go into the record.
 type partitionChange struct {
 	topic metadata.UUID
@@ -46,8 +45,8 @@ type partitionChange struct {
 	elr                bool // KIP-966 is on
 	// uncleanShutdown is a broker that lost its unflushed data, or NoLeader for none.
 	uncleanShutdown int32
-	// unclean tells of the election. followsLastLeader is set if it takes the last leader, or a longer log.
-	unclean, followsLastLeader bool
+	// chosen is set by build.
+	chosen choice
 
 	isr, replicas, removing, adding []int32
 	targetELR                       []int32
@@ -145,50 +144,48 @@ func (c *partitionChange) populateELR() {
 
 // elect chooses the leader and records it in m if it changed.
 func (c *partitionChange) elect(m *metadata.PartitionChangeRecord) {
-	leader, unclean := c.chooseLeader()
+	c.chosen = c.chooseLeader()
+	leader := c.chosen.leader
 	if leader == c.old.Leader {
+		c.chosen.unclean = false
 		return
 	}
-	m.Leader, c.unclean = leader, unclean
+	m.Leader = leader
 	if slices.Contains(c.targetELR, leader) {
 		c.isr = []int32{leader}
 		c.targetELR = without(c.targetELR, c.isr)
 		c.endEligibility()
 	}
-	if unclean {
+	if c.chosen.alone {
 		m.ISR = []int32{leader}
-		if !c.old.Recovering {
-			m.LeaderRecoveryState = 1
-		}
+	}
+	if c.chosen.unclean && !c.old.Recovering {
+		m.LeaderRecoveryState = 1
 	}
 }
 
-func (c *partitionChange) chooseLeader() (leader int32, unclean bool) {
+func (c *partitionChange) chooseLeader() choice {
 	if c.election == electPreferred && c.shouldLead(c.replicas[0]) {
-		return c.replicas[0], false
+		return choice{leader: c.replicas[0]}
 	}
 	if c.canLead(c.old.Leader) {
-		return c.old.Leader, false
+		return choice{leader: c.old.Leader}
 	}
 	if i := slices.IndexFunc(c.replicas, c.shouldLead); i >= 0 {
-		return c.replicas[i], false
+		return choice{leader: c.replicas[i]}
 	}
 	if i := slices.IndexFunc(c.replicas, c.canLead); i >= 0 {
-		return c.replicas[i], false
+		return choice{leader: c.replicas[i]}
 	}
-	if c.lastLeaderCanLead() && (c.election >= electUnclean || !c.awaitsLogEnds()) {
-		c.followsLastLeader = true
-		return c.longest(c.old.LastKnownELR[0]), true
-	}
-	if i := slices.IndexFunc(c.replicas, c.acceptable); i >= 0 && c.election >= electUnclean {
-		return c.longest(c.replicas[i]), true
+	if running := slices.DeleteFunc(slices.Clone(c.replicas), func(id int32) bool { return !c.acceptable(id) }); len(running) > 0 {
+		return c.chooseLongest(running)
 	}
 	if i := slices.IndexFunc(c.replicas, c.view.active); i >= 0 && c.election == electEmpty {
 		// The broker chooses a log dir, or reports the replica as lost while one is offline.
 		c.directories = map[int32]metadata.UUID{c.replicas[i]: metadata.DirUnassigned}
-		return c.replicas[i], true
+		return choice{leader: c.replicas[i], alone: true, unclean: true}
 	}
-	return metadata.NoLeader, false
+	return choice{leader: metadata.NoLeader}
 }
 
 // canLead reports whether a replica can lead without losing committed records.
@@ -202,14 +199,8 @@ func (c *partitionChange) shouldLead(replica int32) bool {
 	return c.canLead(replica) && !c.view.demoted(replica)
 }
 
-// lastLeaderCanLead reports whether the ISR and ELR are empty and the last leader is
-// available again.
-func (c *partitionChange) lastLeaderCanLead() bool {
-	return c.elr && len(c.isr)+len(c.targetELR) == 0 && len(c.old.LastKnownELR) == 1 && c.acceptable(c.old.LastKnownELR[0])
-}
-
 func (c *partitionChange) recordELR(m *metadata.PartitionChangeRecord) {
-	if m.ISR != nil || !c.elr { // an unclean election, or KIP-966 is off
+	if m.ISR != nil || !c.elr { // the leader has replaced it, or KIP-966 is off
 		c.targetELR = nil
 	}
 	if !slices.Equal(c.targetELR, c.old.ELR) {
@@ -220,16 +211,17 @@ func (c *partitionChange) recordELR(m *metadata.PartitionChangeRecord) {
 // recordLastLeader records the last leader of a leaderless partition. It stays recorded while a
 // leader recovers that may be behind it (metadata.Image.MayLackMarkers).
 func (c *partitionChange) recordLastLeader(m *metadata.PartitionChangeRecord) {
-	behind := (c.old.Recovering || c.unclean) && !c.followsLastLeader && !slices.Contains(c.old.LastKnownELR, m.Leader)
+	unclean := c.chosen.unclean
+	behind := !c.chosen.followsLastLeader && (unclean || c.old.Recovering && !slices.Contains(c.old.LastKnownELR, m.Leader))
 	switch {
 	case !c.elr:
 	case len(c.old.LastKnownELR) > 0:
 		if m.Leader >= 0 && !behind {
 			m.LastKnownELR = []int32{}
 		}
-	case c.unclean && c.old.Leader == metadata.NoLeader: // it lost its leader before KIP-966 was on
+	case unclean && c.old.Leader == metadata.NoLeader: // it lost its leader before KIP-966 was on
 		m.LastKnownELR = []int32{m.Leader}
-	case c.unclean, m.Leader == metadata.NoLeader:
+	case unclean, m.Leader == metadata.NoLeader:
 		m.LastKnownELR = []int32{c.old.Leader}
 	}
 }

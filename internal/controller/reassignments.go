@@ -123,7 +123,9 @@ func cancelReassignment(v *view, t *metadata.Topic, p *metadata.Partition, chang
 			return protocol.Errorf(protocol.InvalidReplicaAssignment,
 				"Unable to revert partition assignment for %s:%d because it would require an unclean leader election.", t.Name, p.ID)
 		}
-		change.isr = change.replicas[:1]
+		if !ComparesLogs(v.img, change.replicas) {
+			change.isr = change.replicas[:1]
+		}
 	}
 	if unclean {
 		change.election = electUnclean

@@ -62,8 +62,9 @@ func (d *Delta) UncleanElections() (n int) {
 			if is.Leader == NoLeader || is.Leader == was.Leader {
 				continue
 			}
-			// The last replica of a move joins the ISR, and may be elected, in one change.
-			if moved := len(was.Adding)+len(was.Removing) > 0; moved && !is.Recovering {
+			// The last replica of a move joins the ISR, and may be elected, in one change. And a
+			// comparison of logs may prove that a replica outside the ELR is complete.
+			if moved := len(was.Adding)+len(was.Removing) > 0; (moved || was.Incomplete()) && !is.Recovering {
 				continue
 			}
 			if !slices.Contains(was.ISR, is.Leader) && !slices.Contains(was.ELR, is.Leader) {

@@ -129,7 +129,7 @@ func (m *Manager) end(t *metadata.Topic, partition int32) bool {
 	delete(m.failed, k)
 	if p != nil && p.tp.TopicID == t.ID {
 		delete(m.partitions, k)
-		delete(m.incomplete, k)
+		delete(m.leaderless, k)
 		delete(m.doubts, k)
 	}
 	m.mu.Unlock()
@@ -160,7 +160,7 @@ func (m *Manager) applyPartitions(img *metadata.Image, d metadata.TopicDelta) (e
 		}
 		m.followDoubt(p, now, c.UncleanLeader)
 		p.apply(now, c)
-		m.noteIncomplete(p, now)
+		m.noteLeaderless(p, now)
 		m.runHooks(img, p)
 		elected = elected || now.Leader == m.options.NodeID && len(now.Replicas) > 1
 	}

@@ -16,7 +16,7 @@ import (
 //
 //  1. While the controller would elect it without comparing logs, the broker reports it as lost. That
 //     takes it out of the ISR and the ELR. The broker is not unfenced before.
-//  2. The broker then reports its log dir again. If no replica is left in the ISR and the ELR, the
+//  2. The broker then reports its log dir again. If no replica of the ISR and the ELR runs, the
 //     controller elects the longest log, and LogEnds counts only the intact part of this one.
 //  3. When the partition has a leader, the replica truncates its log to that part, and keeps the rest
 //     in .cut files. It then fetches like any follower, or leads as after an unclean election.
@@ -77,8 +77,10 @@ func (m *Manager) logFailure(tp storage.TopicPartition, err error) {
 // stepsBack tells whether a replica that lacks records must be reported as lost. The last leader
 // must, unless the controller compares the logs before it elects.
 func (m *Manager) stepsBack(part *metadata.Partition, uncleanElections bool) bool {
-	compared := part.Incomplete() && !uncleanElections && m.options.ComparesLogs != nil && m.options.ComparesLogs(m.image.Load(), part)
-	return m.electable(part) && !compared
+	if id := m.options.NodeID; slices.Contains(part.ISR, id) || slices.Contains(part.ELR, id) {
+		return true
+	}
+	return m.electable(part) && (m.options.ComparesLogs == nil || !m.options.ComparesLogs(m.image.Load(), part, uncleanElections))
 }
 
 // followDoubt takes the steps of a replica in doubt that a new state of its partition allows. It must

@@ -47,9 +47,11 @@ type Options struct {
 	Log     *slog.Logger
 	// ChooseDir returns the log dir for a new replica, or zero to let Storage choose. It may be nil.
 	ChooseDir func(*metadata.Image, storage.TopicPartition) metadata.UUID
-	// ComparesLogs tells whether the controller would elect the longest log of a partition that has no
-	// ISR and no ELR. It may be nil.
-	ComparesLogs func(*metadata.Image, *metadata.Partition) bool
+	// ComparesLogs tells whether the controller would elect the last leader of a partition only if it
+	// has the longest log. It may be nil.
+	ComparesLogs func(img *metadata.Image, p *metadata.Partition, uncleanElections bool) bool
+	// StoppedCleanly tells whether the last run has saved the end of each log. It may be nil.
+	StoppedCleanly func() bool
 	// Repaired is told of each damaged file that a replica has got over. It may be nil.
 	Repaired func(file, what string)
 	// Elapsed is a monotonic clock. It may be nil.
@@ -106,8 +108,8 @@ type Manager struct {
 	// failed holds the partitions of this node whose log could not be opened or
 	// created, with the error.
 	failed map[key]error
-	// incomplete has the partitions that LogEnds reports, each with its leader epoch.
-	incomplete map[key]int32
+	// leaderless has the partitions that LogEnds reports.
+	leaderless map[key]leaderless
 	// doubts has the replicas that may lack their last records.
 	doubts map[key]*doubt
 	// held lists the topics whose retention and compaction Hold has paused, sorted.
@@ -139,7 +141,7 @@ func NewManager(o Options) *Manager {
 		o.Metrics = new(metrics.Metrics)
 	}
 	m := &Manager{options: o, partitions: map[key]*Partition{}, failed: map[key]error{}, offline: map[[16]byte]storage.DirFailure{}}
-	m.incomplete, m.doubts = map[key]int32{}, map[key]*doubt{}
+	m.leaderless, m.doubts = map[key]leaderless{}, map[key]*doubt{}
 	m.image.Store(metadata.Empty())
 	m.deleted = topicsOnDisk(o.Storage)
 	m.options.image, m.options.active = m.image.Load, new(activeList)
