@@ -57,6 +57,7 @@ func (h *Handler) describeLogDirs(ctx context.Context, r *Request, req *kmsg.Des
 			return wanted[fetchKey{topic: topic, partition: partition}] && r.Meter.Charge(bucketPartition) == nil
 		})
 		status.Hidden = h.hiddenReplicas(r)
+		h.addLogEnds(status, wanted)
 		if !slices.ContainsFunc(resp.Dirs, func(d kmsg.DescribeLogDirsResponseDir) bool { return !d.IsCordoned && d.ErrorCode == 0 }) {
 			status.Cordoned = []int32{h.Static.NodeID}
 		}
@@ -71,6 +72,17 @@ func (h *Handler) describeLogDirs(ctx context.Context, r *Request, req *kmsg.Des
 		return resp, r.Meter.Charge(len(text))
 	}
 	return resp, nil
+}
+
+// addLogEnds adds what the plan of an unclean election compares. Only partitions without a leader have any.
+func (h *Handler) addLogEnds(status *health.NodeStatus, wanted map[fetchKey]bool) {
+	var ends []protocol.LogEnd
+	for k := range wanted {
+		if e, ok := h.Replicas.LogEnd(k.topic, k.partition); ok {
+			ends = append(ends, e)
+		}
+	}
+	status.LogEnds, status.LogDoubts = protocol.AppendLogEnds(nil, ends), protocol.AppendLogDoubts(nil, ends)
 }
 
 // visibleDelays needs DescribeConfigs, because an obstacle names the target and the user.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,8 +19,9 @@ func (a *App) clusterElect(l *link) *cobra.Command {
 		Use:   "elect",
 		Short: "Let preferred replicas lead, or give offline partitions a leader",
 		Long: `Let the first replica of each partition lead. With --unclean, give each partition without a
-leader any replica that runs: acknowledged records that it lacks are lost. If each broker that
-runs has lost its replica, as with a new disk, the partition begins empty.
+leader the replica with the longest log among those that run: acknowledged records that it lacks
+are lost. The plan shows where each log ends, and what is lost. If each broker that runs has lost
+its replica, as with a new disk, the partition begins empty.
 
 The command shows its plan and changes nothing without --execute.`,
 		Args:    usageArgs(cobra.NoArgs),
@@ -37,16 +39,13 @@ The command shows its plan and changes nothing without --execute.`,
 					}
 					a.Warn(warnings)
 				}
-				if unclean && len(plan) > 0 && !execute {
-					a.Notef("Where the controller can compare the logs, it elects the longest, which may be on another broker.")
-				}
 				a.noteEmpty(plan)
 				if execute {
 					client.Elect(ctx, cl, plan, unclean)
 				} else if len(plan) > 0 {
 					defer a.Notef("Nothing was changed. Add --execute to run this plan.")
 				}
-				return a.printElections(plan)
+				return a.printElections(plan, unclean)
 			})
 		},
 	}
@@ -64,17 +63,22 @@ func (a *App) noteEmpty(plan []client.Election) {
 	}
 }
 
-func (a *App) printElections(plan []client.Election) error {
+func (a *App) printElections(plan []client.Election, unclean bool) error {
 	broker := func(id int32) any {
 		if id < 0 {
 			return "none"
 		}
 		return id
 	}
-	failures, table := &items{app: a}, newTable("TOPIC", "#PARTITION", "#FROM", "#TO", "ELECTED")
+	columns := []string{"TOPIC", "#PARTITION", "#FROM", "#TO", "ELECTED"}
+	if unclean {
+		columns = append(columns, "LOG ENDS", "LOST")
+	}
+	failures, table := &items{app: a}, newTable(columns...)
 	for _, e := range plan {
 		failures.check(fmt.Sprintf("%s [%d]", e.Topic, e.Partition), e.Error)
-		table.row(e.Topic, e.Partition, broker(e.Leader), broker(e.Candidate), e.Elected)
+		row := []any{e.Topic, e.Partition, broker(e.Leader), broker(e.Candidate), e.Elected, describeEnds(e.Replicas), describeLoss(e.Loss)}
+		table.row(row[:len(columns)]...)
 	}
 	if err := a.Print(map[string]any{"partitions": plan}, func(w io.Writer) {
 		if len(plan) == 0 {
@@ -86,4 +90,42 @@ func (a *App) printElections(plan []client.Election) error {
 		return err
 	}
 	return failures.result()
+}
+
+func describeEnds(replicas []client.ReplicaEnd) string {
+	var all []string
+	for _, r := range replicas {
+		switch {
+		case r.End == nil:
+			all = append(all, fmt.Sprintf("%d: unknown", r.Broker))
+		case r.Gone:
+			all = append(all, fmt.Sprintf("%d: gone", r.Broker))
+		case r.Damaged > 0:
+			all = append(all, fmt.Sprintf("%d: %d (was %d)", r.Broker, *r.End, *r.End+r.Damaged))
+		default:
+			all = append(all, fmt.Sprintf("%d: %d", r.Broker, *r.End))
+		}
+	}
+	return strings.Join(all, ", ")
+}
+
+func describeLoss(l *client.ElectionLoss) string {
+	switch {
+	case l == nil:
+		return "-"
+	case l.From == nil:
+		return "unknown"
+	case l.Offsets == 0 && l.Unknown:
+		return fmt.Sprintf("any records from offset %d on", *l.From)
+	case l.Offsets == 0:
+		return "nothing that a replica has"
+	}
+	lost := fmt.Sprintf("offsets %d to %d", *l.From, *l.From+l.Offsets-1)
+	if l.Offsets == 1 {
+		lost = fmt.Sprint("offset ", *l.From)
+	}
+	if l.Unknown {
+		return "at least " + lost
+	}
+	return lost
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/protocol"
 )
 
 // Election is the change of one partition's leader.
@@ -22,9 +24,12 @@ type Election struct {
 	// After an unclean election it is the one that was chosen.
 	Candidate int32 `json:"candidate"`
 	// Empty means that the candidate has lost its log, so the partition begins without records.
-	Empty   bool     `json:"empty,omitempty"`
-	Elected bool     `json:"elected"`
-	Error   *Problem `json:"error,omitempty"`
+	Empty bool `json:"empty,omitempty"`
+	// Replicas and Loss are set for an unclean election. Loss is nil without a candidate.
+	Replicas []ReplicaEnd  `json:"replicas,omitempty"`
+	Loss     *ElectionLoss `json:"loss,omitempty"`
+	Elected  bool          `json:"elected"`
+	Error    *Problem      `json:"error,omitempty"`
 }
 
 // electionsPerRequest stays below what a controller takes in one request.
@@ -38,6 +43,10 @@ func PlanElections(ctx context.Context, cl *kgo.Client, topics []string, unclean
 		return nil, err
 	}
 	plan, brokers := []Election{}, BrokerIDs(meta)
+	var ends map[partitionID]protocol.LogEnds
+	if unclean {
+		ends = askLogEnds(ctx, cl, meta)
+	}
 	for _, t := range meta.Topics {
 		if err := ErrorForCode(t.ErrorCode, nil); err != nil {
 			return nil, fmt.Errorf("topic %s: %w", Deref(t.Topic), err)
@@ -49,10 +58,10 @@ func PlanElections(ctx context.Context, cl *kgo.Client, topics []string, unclean
 			e := Election{Topic: Deref(t.Topic), Partition: p.Partition, Leader: p.Leader, Candidate: -1}
 			running := except(p.Replicas, except(p.Replicas, brokers))
 			switch online := except(running, p.OfflineReplicas); {
-			case len(online) > 0 && (unclean || online[0] == p.Replicas[0] && slices.Contains(p.ISR, online[0])):
-				e.Candidate = online[0]
-			case len(running) > 0 && unclean:
-				e.Candidate, e.Empty = running[0], true
+			case unclean:
+				e.compare(p.Replicas, running, online, ends[partitionID{t.TopicID, p.Partition}])
+			case slices.Contains(online, p.Replicas[0]) && slices.Contains(p.ISR, p.Replicas[0]):
+				e.Candidate = p.Replicas[0]
 			}
 			plan = append(plan, e)
 		}
@@ -91,8 +100,8 @@ func Elect(ctx context.Context, cl *kgo.Client, plan []Election, unclean bool) {
 	}
 }
 
-// noteWinners replaces the expected leaders by the elected ones: the controller may have found
-// a longer log. It waits a second for the metadata to show them.
+// noteWinners replaces the expected leaders by the elected ones: of equal logs, the controller
+// prefers the last leader's. It waits a second for the metadata to show them.
 func noteWinners(ctx context.Context, cl *kgo.Client, plan []Election) {
 	type id struct {
 		topic     string

@@ -32,17 +32,20 @@ func kafkaNodes(answers health.Answers) []int32 {
 }
 
 func uncleanWarnings(plan []Election, kafka []int32) (all Warnings) {
-	elected := TopicCounts{}
+	elected, lost := TopicCounts{}, map[string]int64{}
 	for _, e := range plan {
 		if e.Candidate >= 0 {
 			elected[e.Topic]++
 		}
+		if e.Loss != nil {
+			lost[e.Topic] += e.Loss.Offsets
+		}
 	}
 	for _, topic := range elected.topics() {
-		w := Warning{Code: RecordsLost, Topic: topic, Unknown: true}
+		w := Warning{Code: RecordsLost, Topic: topic, Records: lost[topic], Unknown: lost[topic] == 0}
 		all = append(all, w.Saying("in %s of %s, an unclean election loses the acknowledged records that the new leader lacks, "+
 			"so committed transactions may lose a part and deleted keys may return", CountOf(elected[topic], "partition"), topic))
-		if w.Code = AbortedRecordsExposed; len(kafka) > 0 {
+		if w = (Warning{Code: AbortedRecordsExposed, Topic: topic, Unknown: true}); len(kafka) > 0 {
 			all = append(all, w.Saying("aborted records of %s may become committed, and a commit may lose records there, "+
 				"because node %d runs Apache Kafka. Run Ottla on all nodes first, if you can", topic, kafka[0]))
 		}

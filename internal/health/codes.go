@@ -101,7 +101,7 @@ var (
 		"Stop the node, and put the folders back.")
 	ReplicasIncomplete = Define(OfNode, "replicas_incomplete",
 		"Replicas on a broker lack their last records or their folder, and their partitions have no leader to copy from.",
-		"Start the other replicas. If that does not help, put the files back or run an unclean election. See [a replica that lacks its end](replication.md#a-replica-that-lacks-its-end).")
+		"Start the other replicas. If that does not help, put the files back, or see what `ottla cluster elect --unclean` would lose. See [a replica that lacks its end](replication.md#a-replica-that-lacks-its-end).")
 	RecordsTruncated = Define(OfNode, "records_truncated",
 		"Within the last day, a follower has truncated records that may have been acknowledged, because a new leader lacks them.",
 		"Print the `.cut` files with `ottla storage dump`, and produce again what you need. See [truncated records](replication.md#truncated-records).")

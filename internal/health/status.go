@@ -21,6 +21,9 @@ type NodeStatus struct {
 	Cordoned []int32 `json:"cordoned,omitempty"`
 	// Delays has the partitions of delay topics that were asked for, by topic.
 	Delays map[string]map[int32]*DelayPartition `json:"delays,omitempty"`
+	// LogEnds and LogDoubts are the values of protocol.LogEndsTag and LogDoubtsTag for the partitions that were asked for.
+	LogEnds   []byte `json:"log_ends,omitempty"`
+	LogDoubts []byte `json:"log_doubts,omitempty"`
 	// FencesProducers is always true. Without it the command of release 0.8.0 warns of aborted records before an unclean election.
 	FencesProducers bool `json:"fences_producers,omitempty"`
 	// Controllers has the voters that no client can reach, if the request said WithControllers.

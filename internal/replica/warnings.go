@@ -35,7 +35,7 @@ func (m *Manager) doubtWarnings(node int32) []health.Finding {
 		Node:    &node,
 		Message: fmt.Sprintf("replicas on broker %d lack records, and their partitions have no leader", node),
 		Remedy: "start the brokers of the other replicas, or put the files back and restart. If the partitions still have no leader, " +
-			"run 'ottla cluster elect --unclean --execute', which continues with the records that remain",
+			"see what 'ottla cluster elect --unclean' would lose, then run 'ottla cluster elect --unclean --execute'",
 	}
 	for k, placed := range m.lacking() {
 		if placed.Leader != metadata.NoLeader || len(placed.Replicas) == 1 {
