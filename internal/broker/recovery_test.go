@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ottla/internal/datadir"
+	"ottla/internal/metadata"
 	"ottla/internal/raft"
 	"ottla/internal/vfs"
 )
@@ -68,6 +69,8 @@ func TestRecoveryFromAVoter(t *testing.T) {
 			}
 		}
 		c.start(3)
+		c.wantLeader(metadata.NoLeader)
+		c.connect(3).electUnclean("t")
 		c.awaitValues("t", "[x]")
 		img := c.image()
 		if is, was := img.TopicByName("t").Partition(0), lost.TopicByName("t").Partition(0); is.LeaderEpoch <= was.LeaderEpoch || is.PartitionEpoch <= was.PartitionEpoch ||
@@ -76,6 +79,8 @@ func TestRecoveryFromAVoter(t *testing.T) {
 		}
 
 		c.start(4)
+		c.connect(4).electUnclean("elsewhere")
+		c.awaitValues("elsewhere", "[]")
 		c.connect(4).mustProduce("elsewhere", 0, "x")
 		if _, err := c.world(4).mem.Stat("/data/unknown-0"); err != nil {
 			t.Errorf("a topic that the survivor did not know: %v", err)
@@ -109,10 +114,32 @@ func TestRecoveryFromABroker(t *testing.T) {
 		for range 2 {
 			c.mustRecover(4, true)
 			c.start(4)
+			c.connect(4).electUnclean("t")
 			c.awaitValues("t", "[x]")
 			c.powerOff(4)
 		}
 	}, shortLog...)
+}
+
+func TestRecoveryFromStaleMetadataElectsTheLongestLog(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.place("t", 1, 2, 3)
+		c.connect(1).mustProduce("t", 0, "x")
+		c.kill(3)
+		c.connect(1).mustProduce("t", 0, "y")
+		c.kill(1, 2)
+		for id := range int32(2) {
+			c.world(id+1).flipAt(quorumStatePath, `"votedId":`, 4)
+		}
+		c.mustRecover(3, true)
+		c.start(3)
+		c.start(1, 2)
+		c.awaitWhole()
+		if got, code := c.connect(c.image().TopicByName("t").Partition(0).Leader).fetch("t", 0); fmt.Sprint(got) != "[x y]" {
+			t.Errorf("t has %q, %v", got, code)
+		}
+	})
 }
 
 func TestSecondRecoveryOfAQuorumIsRefused(t *testing.T) {
@@ -151,6 +178,7 @@ func TestPowerLossDuringRecovery(t *testing.T) {
 				c.mustRecover(3, true)
 			}
 			c.start(3)
+			c.connect(3).electUnclean("t")
 			c.awaitValues("t", "[x]")
 			c.kill(3)
 		}

@@ -68,6 +68,7 @@ func TestRecoveryMovesToANodeThatHasItsDisk(t *testing.T) {
 		wantErrorWith(t, err, "a node that still has its disk")
 		c.mustRecover(2, true)
 		c.start(2)
+		c.connect(2).electUnclean("t")
 		c.awaitValues("t", "[x]")
 	})
 }

@@ -12,9 +12,11 @@ import (
 // Recovery is the first state of a quorum that is made from one survivor's metadata.
 type Recovery struct {
 	Records []metadata.Message
-	// Led and Elsewhere count the partitions that the survivor will lead, and those that
-	// other brokers have in sync.
+	// Led and Elsewhere count the partitions that the survivor has in sync according to its
+	// metadata, and those that only other brokers have.
 	Led, Elsewhere int
+	// Compared counts the partitions that have no leader until their logs are compared.
+	Compared int
 	// Behind and Absent name the partitions that only lost voters had in sync. Of the
 	// former a replica is left, which may lack records.
 	Behind, Absent []string
@@ -47,6 +49,10 @@ func Recover(img *metadata.Image, survivor int32, lost []int32) (*Recovery, erro
 			m.LeaderEpoch += raft.EpochGap
 			m.PartitionEpoch += raft.EpochGap
 			r.elect(name, m, survivor, lost)
+			if ComparesLogs(img, m.Replicas) {
+				r.Compared++
+				forgetISR(m, lost)
+			}
 		}
 		r.Records = append(r.Records, m)
 	}
@@ -86,4 +92,13 @@ func (r *Recovery) elect(name string, p *metadata.PartitionRecord, survivor int3
 	default:
 		r.Absent = append(r.Absent, name)
 	}
+}
+
+// forgetISR leaves the election to the comparison of logs (longest_log.go). The lost voters may have
+// gone on without the survivor, so its metadata does not prove that any replica is complete. The
+// likeliest one counts as the last leader. The partition recovers, because that is only a guess.
+func forgetISR(p *metadata.PartitionRecord, lost []int32) {
+	likeliest := slices.Concat(without(union(p.ISR, p.EligibleLeaderReplicas), lost), p.ISR, p.LastKnownELR, p.Replicas)[0]
+	p.Leader, p.ISR, p.EligibleLeaderReplicas, p.LastKnownELR = metadata.NoLeader, []int32{}, nil, []int32{likeliest}
+	p.LeaderRecoveryState = 1
 }

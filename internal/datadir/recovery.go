@@ -33,6 +33,7 @@ type Recovery struct {
 	// The partitions, as in controller.Recovery.
 	Led       int      `json:"partitions_led"`
 	Elsewhere int      `json:"partitions_elsewhere"`
+	Compared  int      `json:"partitions_compared"`
 	Behind    []string `json:"partitions_behind"`
 	Absent    []string `json:"partitions_absent"`
 	// Damage says why only a part of the survivor's metadata is used. It is empty if all of it is.
@@ -95,7 +96,7 @@ func Recover(ctx context.Context, cfg *config.Broker, env Env, execute bool) (_ 
 	if err != nil {
 		return nil, err
 	}
-	r.Led, r.Elsewhere = state.Led, state.Elsewhere
+	r.Led, r.Elsewhere, r.Compared = state.Led, state.Elsewhere, state.Compared
 	r.Behind, r.Absent = append([]string{}, state.Behind...), append([]string{}, state.Absent...)
 	if !execute || len(r.Obstacles) > 0 || ctx.Err() != nil {
 		return r, ctx.Err()

@@ -61,9 +61,14 @@ the highest offset. It keeps a copy of the old metadata. Old voters are refused 
 func writeRecovery(w io.Writer, r *datadir.Recovery) {
 	fmt.Fprintf(w, "Node %d of cluster %s has the metadata up to epoch %d, offset %d.\n", r.NodeID, r.ClusterID, r.Epoch, r.Offset)
 	fmt.Fprintf(w, "It becomes the only voter, without the voters %v.\n", r.LostVoters)
-	fmt.Fprintf(w, "Partitions that it leads: %d. In sync on other brokers: %d.\n\nWhat may be lost:\n", r.Led, r.Elsewhere)
+	fmt.Fprintf(w, "Partitions that it has in sync: %d. In sync on other brokers: %d.\n", r.Led, r.Elsewhere)
+	if r.Compared > 0 {
+		fmt.Fprintf(w, "That may be outdated, and the ends of the logs are unknown while their nodes are stopped. So the\n")
+		fmt.Fprintf(w, "partitions with several replicas, %d in all, wait until their brokers run. The longest log then leads.\n", r.Compared)
+	}
+	fmt.Fprintf(w, "\nWhat may be lost:\n")
 	fmt.Fprintf(w, "  - If the cluster went on without this node after %s: all later changes of\n", r.LastChange.Format(time.RFC3339))
-	fmt.Fprintf(w, "    topics, configs, users and ACLs, and the records that were written meanwhile.\n")
+	fmt.Fprintf(w, "    topics, configs, users and ACLs, and the records that no returning broker has.\n")
 	if r.Damage != "" {
 		fmt.Fprintf(w, "  - The metadata after offset %d, because %s.\n    Prefer a node whose metadata is intact.\n", r.Offset, r.Damage)
 	}
@@ -81,8 +86,9 @@ func writeRecovery(w io.Writer, r *datadir.Recovery) {
 		fmt.Fprintf(w, "\nNothing was changed. Add --execute to recover.\n")
 	default:
 		fmt.Fprintf(w, "\nRecovered. The old metadata is in %s.\n", r.Copy)
-		fmt.Fprintf(w, "Start this node, then the brokers, then new voters. A partition takes acks=all and shows\n")
-		fmt.Fprintf(w, "its newest records once it has min.insync.replicas again.\n")
+		fmt.Fprintf(w, "Start this node, then every node that still has its disk, then new voters. If partitions stay\n")
+		fmt.Fprintf(w, "without a leader, 'ottla cluster elect --unclean' shows the end of each log, and what an election\n")
+		fmt.Fprintf(w, "loses. A partition takes acks=all and shows its newest records once it has min.insync.replicas again.\n")
 	}
 }
 
