@@ -193,8 +193,9 @@ func (m *machine) loseSpareMetadata(plan.Operation) {
 	}
 }
 
+// loseFolder spares a node that has crashed before it could note that its folders have records.
 func (m *machine) loseFolder(o plan.Operation) {
-	if folders := m.partitionFolders(); len(folders) > 0 {
+	if folders := m.partitionFolders(); len(folders) > 0 && m.recorded != nil {
 		m.removeFolder(folders[o.Seed%uint64(len(folders))])
 	}
 }
@@ -251,6 +252,7 @@ func (m *machine) moveFolders(o plan.Operation) {
 		m.logf("%s on %s moves to %s", folder, m.name, to)
 		m.must(disk.Rename(folder, path.Join(to, path.Base(folder))), disk.SyncDir(to), disk.SyncDir(path.Dir(folder)))
 	}
+	m.recorded = m.readFiles(disk)
 }
 
 // must fails the run if the simulator could not change a disk.
