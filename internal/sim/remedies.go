@@ -21,6 +21,7 @@ const (
 	// maxRemedies ends the work of an operator whose remedies do not help.
 	maxRemedies   = 10
 	acceptLossKey = "ottla.repair.accept.loss"
+	acceptLoss    = acceptLossKey + "=true"
 )
 
 // remedy is what the operator does if a message has some words. m is the node that the message is about, or nil.
@@ -29,13 +30,13 @@ type remedy struct {
 	follow      func(w *world, m *machine)
 }
 
-// remedies are in the order in which the operator tries them. He knows only what health and the nodes say.
+// remedies are in the order in which the operator tries them. It knows only what health and the nodes say.
 var remedies = []remedy{
 	{"move-metadata", "has replaced the quorum of this node", func(_ *world, m *machine) { m.restartAfter(m.loseMetadata) }},
 	{"recover-quorum", "run 'ottla quorum recover'", (*world).recoverOnBest},
 	{"end-accept-loss", "Restart it without " + acceptLossKey, func(_ *world, m *machine) { m.restartAfter(func() { delete(m.own, acceptLossKey) }) }},
 	{"elect-unclean", "ottla cluster elect --unclean", (*world).electUnclean},
-	{"accept-loss", acceptLossKey + "=true", func(_ *world, m *machine) { m.restartAfter(func() { m.own[acceptLossKey] = "true" }) }},
+	{"accept-loss", acceptLoss, func(_ *world, m *machine) { m.restartAfter(func() { m.own[acceptLossKey] = "true" }) }},
 }
 
 // message is a finding of health, a line of a node's log, or the error with which a node has ended.
@@ -60,7 +61,7 @@ func (w *world) attend(goal func(context.Context) error) error {
 	}
 }
 
-// waitFor tries a goal for as long as the operator's patience lasts. He then remembers the messages of that time.
+// waitFor tries a goal for as long as the operator's patience lasts. Only the messages of that time count afterwards.
 func (w *world) waitFor(goal func(context.Context) error) error {
 	w.messages = nil
 	for began, pause := time.Now(), prompt; ; pause = min(2*pause, 4*time.Second) {
@@ -76,7 +77,8 @@ func (w *world) followRemedy() bool {
 	messages := w.readMessages()
 	for _, r := range remedies {
 		for _, said := range messages {
-			if strings.Contains(said.text, r.words) && (r.name != "accept-loss" || said.about.own[acceptLossKey] == "") {
+			inForce := r.words == acceptLoss && said.about != nil && said.about.own[acceptLossKey] != ""
+			if strings.Contains(said.text, r.words) && !inForce {
 				w.logf("REMEDY %s, after: %s", r.name, said.text)
 				w.result.Coverage["remedy:"+r.name]++
 				r.follow(w, said.about)

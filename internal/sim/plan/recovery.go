@@ -14,7 +14,7 @@ const (
 	Trim         Kind = "trim"           // each topic loses its older records, or all
 	Start        Kind = "start"          // a node starts
 	CrashInStart Kind = "crash-in-start" // it starts, and crashes at one of its first fsyncs
-	StayAway     Kind = "stay-away"      // it returns only when the operator has done all that he can
+	StayAway     Kind = "stay-away"      // it returns only when the operator has done all that it can
 	DamageFile   Kind = "damage"         // a file is damaged; of a partition's files, one in each folder
 	RaiseStart   Kind = "raise-start"    // a flipped bit raises a start in log-start-offset-checkpoint
 	LoseFolder   Kind = "lose-folder"    // the folder of a partition is removed
