@@ -49,6 +49,10 @@ var mutantPlans = map[string]func(*plan.Plan){
 	"internal-topic-stays-small": growOrRecover,
 	"old-voters-return":          growOrRecover,
 	"recovery-keeps-epochs":      growOrRecover,
+
+	"stale-isr-believed":            drawRecovery,
+	"first-replica-elected":         drawRecovery,
+	"cut-below-high-watermark-only": crashOnlyCopy,
 	// With fsync a restart loses nothing. Operations need it.
 	"unclean-restart-stays-eligible": func(p *plan.Plan) { p.Settings["ottla.durability"], p.Operations = "page-cache", nil },
 	// The followers must stop between the records of a transaction and its marker.
@@ -82,6 +86,19 @@ var mutantPlans = map[string]func(*plan.Plan){
 		p.Settings["replica.lag.time.max.ms"], p.Settings["unclean.leader.election.interval.ms"] = "1000", "1000"
 		repeatFault(p, plan.Fault{Kind: plan.LastReplica, For: 14 * time.Second}, 10*time.Second)
 	},
+}
+
+func drawRecovery(p *plan.Plan) { p.DrawProfile(plan.Recovery) }
+
+// crashOnlyCopy lets the only replica in sync crash before it has saved its high watermark, and stay away.
+func crashOnlyCopy(p *plan.Plan) {
+	drawRecovery(p)
+	p.Topics, p.Settings["min.insync.replicas"], p.Settings["replica.high.watermark.checkpoint.interval.ms"] = [][]int32{{1, 2}}, "1", "60000"
+	step := func(kind plan.Kind, node int) plan.Operation {
+		return plan.Operation{Kind: kind, Node: node, Down: 100 * time.Millisecond}
+	}
+	p.Roles = slices.Repeat(p.Roles[:1], 3)
+	p.Operations = []plan.Operation{step(plan.Write, plan.All), step(plan.Stop, 2), step(plan.Write, plan.All), step(plan.Kill, 1), step(plan.StayAway, 1)}
 }
 
 // growOrRecover adds nodes to a single one, and lets a cluster recover its quorum.
