@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -150,10 +153,24 @@ func TestAllowedElectionFollowsTheLogEnds(t *testing.T) {
 	}
 }
 
-func TestElectionNamesTheBrokerThatHasNotTold(t *testing.T) {
-	v := withLogEnds(t, []int32{2}, metadata.PartitionRecord{Replicas: []int32{1, 2}, EligibleLeaderReplicas: []int32{1}, Leader: -1}, nil, nil)
-	_, err := electLeader(v, "t", 0, electEmpty)
-	if protocol.CodeOf(err) != protocol.EligibleLeadersNotAvailable || !strings.HasPrefix(deref(text(err)), "Broker 2 runs") {
-		t.Error(err)
-	}
+// The broker is alive, and never tells its end.
+func TestElectLeadersGivesUpOnASilentBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := oneNode(t)
+		req := registration(2, 1)
+		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: FeatureLogEnds, MaxSupportedVersion: LogEndsVersion})
+		epoch := c.RegisterBroker(t.Context(), req).BrokerEpoch
+		c.BrokerHeartbeat(t.Context(), &kmsg.BrokerHeartbeatRequest{BrokerID: 2, BrokerEpoch: epoch, CurrentMetadataOffset: c.Image().Offset})
+		id := create(t, c, "t", 1).ID
+		m := metadata.NewPartitionChangeRecord()
+		m.TopicID, m.PartitionID, m.Leader, m.Replicas, m.Directories = id, 0, metadata.NoLeader, []int32{2, 3}, make([]metadata.UUID, 2)
+		m.ISR, m.EligibleLeaderReplicas = []int32{}, []int32{3}
+		if _, err := submit(t.Context(), c, func(*view) (outcome[bool], error) { return outcome[bool]{records: []metadata.Message{m}}, nil }); err != nil {
+			t.Fatal(err)
+		}
+		resp := c.ElectLeaders(t.Context(), &kmsg.ElectLeadersRequest{Version: 2, ElectionType: 1, TimeoutMillis: 2000})
+		if resp.ErrorCode != 0 || !strings.HasPrefix(deref(resp.Topics[0].Partitions[0].ErrorMessage), "Broker 2 runs") {
+			t.Errorf("%+v", resp)
+		}
+	})
 }
