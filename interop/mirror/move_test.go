@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/interop/clients"
 	"ottla/interop/groups"
@@ -109,6 +110,7 @@ func (m *move) run(t *testing.T) {
 	m.load.awaitProgress()
 	m.load.stop()
 
+	from.awaitCoordinators()
 	to.await("ottla mirror promote old")
 	m.compare()
 	promotedAt := from.awaitEnds("in")
@@ -145,6 +147,26 @@ func (c *cluster) awaitStable(topics ...string) {
 			}
 		})
 		return err
+	})
+}
+
+// awaitCoordinators waits until all transactions have ended. A killed producer may have added partitions to one
+// without writing to them. No offset shows that, and its timeout would write markers after the promotion.
+// Kafka 2.8 cannot list transactions, so this reads their topic.
+func (c *cluster) awaitCoordinators() {
+	c.Eventually("the end of all transactions at their coordinators", func() error {
+		open := map[string]bool{}
+		for _, r := range c.records("__transaction_state", kgo.ReadUncommitted()) {
+			var txn kmsg.TxnMetadataValue
+			if r.Value != nil {
+				c.check(txn.ReadFrom(r.Value))
+			}
+			open[string(r.Key)] = len(txn.Topics) > 0
+		}
+		if maps.DeleteFunc(open, func(_ string, is bool) bool { return !is }); len(open) > 0 {
+			return fmt.Errorf("these are open: %q", slices.Sorted(maps.Keys(open)))
+		}
+		return nil
 	})
 }
 
