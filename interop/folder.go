@@ -31,9 +31,9 @@ func MovePartition(t testing.TB, from, to *target.Broker, partition string) {
 	}
 	setCheckpoint(t, to.Dir, startOffsets, partition, checkpointed(t, from.Dir, startOffsets, partition))
 	// Ottla would take these changes for damage. docs/damage.md has this step.
-	marks, _ := filepath.Glob(filepath.Join(to.Dir, "__cluster_metadata-0", "*.ottla-*.deleted")) // the pattern is valid
-	for _, mark := range marks {
-		if err := os.Remove(mark); err != nil {
+	inventories, _ := filepath.Glob(filepath.Join(to.Dir, ".ottla_inventory*")) // the pattern is valid
+	for _, inventory := range inventories {
+		if err := os.Remove(inventory); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -96,9 +96,6 @@ var (
 	AcceptingLoss = Define(OfNode, "accepting_loss",
 		"The broker runs with `ottla.repair.accept.loss`, so it gives up damaged records that no replica has. The finding counts them, and the broker's log has their offsets.",
 		"When the broker has read all its records and `records_damaged` has ended, restart it without that setting.")
-	PartitionsEmptied = Define(OfNode, "partitions_emptied",
-		"Folders of partitions were missing after a crash, so the partitions began empty.",
-		"Stop the node, and put the folders back.")
 	ReplicasIncomplete = Define(OfNode, "replicas_incomplete",
 		"Replicas on a broker lack their last records or their folder, and their partitions have no leader to copy from.",
 		"Start the other replicas. If that does not help, put the files back, or see what `ottla cluster elect --unclean` would lose. See [a replica that lacks its end](replication.md#a-replica-that-lacks-its-end).")

@@ -8,6 +8,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/storage"
+	"ottla/internal/storage/logfile"
 )
 
 // Apply applies a change of the committed metadata. img is the image after the
@@ -54,7 +55,7 @@ func (m *Manager) Apply(img *metadata.Image, delta *metadata.Delta) error {
 		m.findStrays(img)
 		errs = append(errs, m.resumeMoves())
 	}
-	m.options.Storage.ForgetMissing(m.lacksRecords)
+	m.options.Storage.ForgetMissing(func(tp storage.TopicPartition) bool { return m.lacksRecords(tp.Topic, tp.Partition) })
 	if len(delta.Brokers) > 0 {
 		for p := range m.All() {
 			p.brokersChanged()
@@ -202,7 +203,7 @@ func (m *Manager) obtain(t *metadata.Topic, part *metadata.Partition, c *config.
 	}
 	tp := storage.TopicPartition{Topic: t.Name, TopicID: t.ID, Partition: part.ID}
 	log, err := m.openLog(tp, part, c)
-	emptied := m.options.Storage.Missing(tp.Topic, tp.Partition) != storage.NotMissing
+	emptied := m.options.Storage.Verdict(tp).Condition == logfile.Absent
 	var d *doubt
 	if err == nil {
 		d = m.findDoubt(log, part)

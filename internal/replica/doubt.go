@@ -8,10 +8,11 @@ import (
 
 	"ottla/internal/metadata"
 	"ottla/internal/storage"
+	"ottla/internal/storage/logfile"
 )
 
-// A replica is in doubt if a start finds that it may lack its last records: its log has a
-// storage.Doubt, its folder is missing or cannot be opened, or it has a leader epoch that the partition
+// A replica is in doubt if a start finds that it may lack its last records: its storage.Verdict is
+// Incomplete, its folder cannot be opened, or it has a leader epoch that the partition
 // has not reached. If it led, the followers would truncate their intact logs. So it steps back:
 //
 //  1. While the controller would elect it without comparing logs, the broker reports it as lost. That
@@ -30,12 +31,10 @@ import (
 
 // doubt is the state of a replica in doubt. It is immutable: a new state replaces it.
 type doubt struct {
-	storage.Doubt
+	storage.Verdict
 	// trusted is the offset up to which the log counts if another replica leads. It is below Intact if
 	// a leader epoch is wrong.
 	trusted int64
-	// gone is true if the replica has lost its whole log.
-	gone bool
 	// lost is true during step 1.
 	lost bool
 	// truncated is true after step 3.
@@ -46,8 +45,8 @@ type doubt struct {
 func (m *Manager) findDoubt(log *storage.Log, part *metadata.Partition) *doubt {
 	tp := log.TP()
 	if len(part.Replicas) == 1 {
-		if d, found := log.DoubtfulEnd(); found {
-			m.repaired(d, "no other replica exists, so the partition lacks these records; to get them back, put the file back and restart before producers write")
+		if v := m.options.Storage.Verdict(tp); v.Incomplete() && v.Condition != logfile.Absent {
+			m.repaired(v, "no other replica exists, so the partition goes on with these files; to get its records back, put the right ones back and restart before producers write")
 			m.logFailure(tp, log.EndDoubt())
 		}
 		return nil
@@ -57,13 +56,8 @@ func (m *Manager) findDoubt(log *storage.Log, part *metadata.Partition) *doubt {
 		_, trusted = log.EpochEnd(part.LeaderEpoch)
 		m.logFailure(tp, log.RaiseDoubt(fmt.Sprintf("it has the leader epoch %d, but the partition is at %d", latest, part.LeaderEpoch)))
 	}
-	if d, found := log.DoubtfulEnd(); found {
-		return &doubt{Doubt: d, trusted: min(trusted, d.Intact)}
-	}
-	dir, _ := part.Directory(m.options.NodeID)
-	absence := m.options.Storage.Missing(tp.Topic, tp.Partition)
-	if absence == storage.SurelyMissing || absence == storage.MaybeMissing && dir == metadata.DirLost {
-		return &doubt{Doubt: storage.Doubt{File: log.Path(), Reason: "the folder is missing"}, gone: absence == storage.SurelyMissing}
+	if v := m.options.Storage.Verdict(tp); v.Incomplete() {
+		return &doubt{Verdict: v, trusted: min(trusted, v.Intact)}
 	}
 	return nil
 }
@@ -115,13 +109,13 @@ func (m *Manager) followDoubt(p *Partition, now *metadata.Partition, uncleanElec
 	}
 	m.logFailure(p.tp, p.Log().EndDoubt())
 	if leads {
-		m.repaired(d.Doubt, fmt.Sprintf("no other replica was known to have more, so the partition continues at offset %d", p.Log().EndOffset()))
+		m.repaired(d.Verdict, fmt.Sprintf("no other replica was known to have more, so the partition continues at offset %d", p.Log().EndOffset()))
 	} else {
-		m.repaired(d.Doubt, "the replica has copied the records from its leader")
+		m.repaired(d.Verdict, "the replica has copied the records from its leader")
 	}
 }
 
-func (m *Manager) repaired(d storage.Doubt, outcome string) {
+func (m *Manager) repaired(d storage.Verdict, outcome string) {
 	if m.options.Repaired != nil {
 		m.options.Repaired(d.File, d.Reason+"; "+outcome)
 	}

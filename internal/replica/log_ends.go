@@ -5,6 +5,7 @@ import (
 
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/storage/logfile"
 )
 
 // leaderless is the state of a replica whose partition has no leader. The controller may need its log
@@ -27,9 +28,10 @@ func (m *Manager) noteLeaderless(p *Partition, now *metadata.Partition) {
 		return
 	}
 	dir, _ := now.Directory(p.node)
+	place := m.stateOf(dir)
 	is := leaderless{
 		leaderEpoch: now.LeaderEpoch, complete: slices.Contains(now.ISR, p.node) || slices.Contains(now.ELR, p.node),
-		misplaced: dir != metadata.DirMigrating && dir != metadata.DirUnassigned && dir != metadata.DirLost && m.gone(dir),
+		misplaced: dir != metadata.DirLost && (place == dirRenamed || place == dirGone),
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -97,7 +99,7 @@ func (m *Manager) logEnd(k key) (e protocol.LogEnd, ok bool) {
 	if d != nil && !d.truncated {
 		// A log continues after the offsets that it has lost. Only a clean stop has noted them all.
 		e.Doubt.Complete = state.complete && d.Intact < e.Offset && m.options.StoppedCleanly != nil && m.options.StoppedCleanly()
-		if e.Offset = min(e.Offset, d.trusted); d.gone {
+		if e.Offset = min(e.Offset, d.trusted); d.Condition == logfile.Absent {
 			e.Offset = protocol.LogIsGone
 		}
 	}

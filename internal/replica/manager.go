@@ -114,8 +114,6 @@ type Manager struct {
 	doubts map[key]*doubt
 	// held lists the topics whose retention and compaction Hold has paused, sorted.
 	held []string
-	// emptied lists the topics with a replica that began empty although it may have had records.
-	emptied []string
 	// offline holds the failed log dirs, by id. A dir may fail between the
 	// creation of a partition's log and the registration of the partition.
 	offline map[[16]byte]storage.DirFailure

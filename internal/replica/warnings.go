@@ -10,22 +10,7 @@ import (
 
 // Warnings returns the findings about the folders of a node.
 func (m *Manager) Warnings(node int32) []health.Finding {
-	return slices.Concat(m.emptiedWarnings(node), m.strayWarnings(node), m.doubtWarnings(node), m.options.cuts.warnings(node))
-}
-
-// emptiedWarnings names the topics that may have lost a folder before this start.
-func (m *Manager) emptiedWarnings(node int32) []health.Finding {
-	topics := m.Emptied()
-	if len(topics) == 0 {
-		return nil
-	}
-	return []health.Finding{{
-		Code:    health.PartitionsEmptied,
-		Node:    &node,
-		Message: fmt.Sprintf("after a crash, broker %d did not find the folders of some partitions, so these partitions are now empty", node),
-		Topics:  topics,
-		Remedy:  "unless these topics were just created again, stop the node and put the folders back. A restart ends this warning",
-	}}
+	return slices.Concat(m.strayWarnings(node), m.doubtWarnings(node), m.options.cuts.warnings(node))
 }
 
 // doubtWarnings names the replicas that lack records, and whose partition has no leader to copy them from.

@@ -138,6 +138,7 @@ func TestInterruptedRetention(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			o, batches := damaged(t)
 			o.down(false)
+			removeInventory(t, o.mem) // it would contradict the checkpoints below
 			gone := func([]byte) []byte { return nil }
 			for _, suffix := range []string{logfile.LogSuffix, logfile.OffsetIndexSuffix, logfile.TimeIndexSuffix, logfile.SnapshotSuffix} {
 				o.edit(logfile.SegmentName(17, suffix), gone)

@@ -322,8 +322,6 @@ type lines struct {
 	point, start, highWatermark, cleaned, flushed int64
 	// recorded is its entry in the inventory, or nil.
 	recorded *logfile.LogEntry
-	// restoredID is true if the folder had lost the topic id of that entry.
-	restoredID bool
 }
 
 // written returns the values of a partition on disk. It waits for a checkpoint that is
@@ -333,7 +331,7 @@ func (d *dir) written(key logfile.PartitionKey) lines {
 	defer d.writing.Unlock()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return lines{d.points[key], d.starts[key], d.highWatermarks[key], d.cleaned[key], max(d.flushed[key], d.recent[key]), d.inventory.Entry(key), false}
+	return lines{d.points[key], d.starts[key], d.highWatermarks[key], d.cleaned[key], max(d.flushed[key], d.recent[key]), d.inventory.Entry(key)}
 }
 
 // lowerRecoveryPoint rewrites the checkpoints if they have values of a log above offset, to which the

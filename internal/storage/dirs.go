@@ -2,7 +2,6 @@ package storage
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,8 +66,8 @@ type dir struct {
 	hadEvicted bool
 	// futures are the names of the …-future folders that were found at open.
 	futures []string
-	// retired has the partitions with a …-delete or …-stray folder. findMissing uses and clears it.
-	retired map[logfile.PartitionKey]bool
+	// evidence is what the dir had on file. It is nil once the logs are loaded.
+	evidence *logfile.Evidence
 	// share is the size of the dir's disk divided by the size of the largest disk; 0 if a size is not known.
 	share float64
 	// clean is true if the last stop was clean.
@@ -79,8 +77,8 @@ type dir struct {
 
 	// The following fields are guarded by Manager.mu.
 
-	// missing has the partitions whose folder was missing at open; see Manager.Missing.
-	missing map[logfile.PartitionKey]Absence
+	// missing has the partitions whose folder was missing at open, each with the id of its topic, or zero.
+	missing map[logfile.PartitionKey][16]byte
 	// logs is the number of the Manager's logs in the dir.
 	logs int
 
@@ -316,182 +314,6 @@ func (d *dir) removeCleanStop() error {
 
 func (d *dir) partitionPath(key logfile.PartitionKey) string {
 	return filepath.Join(d.path, logfile.PartitionDirName(key.Topic, key.Partition))
-}
-
-// loadDir opens every partition of a dir. An error of the dir itself takes it offline.
-// Only other errors are returned; they end the open of the Manager.
-func (m *Manager) loadDir(ctx context.Context, d *dir) error {
-	var keys []logfile.PartitionKey
-	err := d.restoreFolders()
-	if err == nil {
-		keys, err = d.partitions()
-	}
-	if err == nil {
-		d.findMissing(keys)
-		err = d.beginReplay()
-	}
-	if err != nil {
-		_ = d.fail(err)
-		return m.anyOnline()
-	}
-	width := int(m.options.Logs.RecoveryThreadsPerDir)
-	if m.options.manual {
-		width = 1
-	}
-	var limiting xsync.Mutex
-	parallel(len(keys), max(1, width), func(i int) {
-		if ctx.Err() == nil && d.failed() == nil {
-			m.loadLog(d, keys[i])
-			limiting.Lock()
-			defer limiting.Unlock()
-			m.keepLimitsWhileLoading(d)
-		}
-	})
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	d.inventory.loaded = true
-	if err := d.finishReplay(); err != nil {
-		_ = d.fail(err)
-	}
-	for _, l := range m.list(d) {
-		if err := l.finishRestart(); err != nil {
-			_ = d.fail(err) // its start cannot be trusted
-			break
-		}
-	}
-	if durable := slices.DeleteFunc(m.list(d), func(l *Log) bool { return !l.needsFlush() }); len(durable) > 0 && d.failed() == nil {
-		d.flushLoaded(durable)
-	}
-	d.journal = newJournal(d, m.options.JournalBytes)
-	d.buffer = newBuffer(d, m.options.BufferBytes/int64(len(m.dirs)))
-	return m.anyOnline()
-}
-
-// keepLimitsWhileLoading enforces the limits on open files and on producers during a start. After a
-// crash, each log with records keeps its file open until it is flushed. It also has again the producers
-// that were forgotten since its last snapshot. Only one goroutine of a dir may call it at a time.
-func (m *Manager) keepLimitsWhileLoading(d *dir) {
-	if m.env.files.OverMax() && d.failed() == nil {
-		d.flushLoaded(m.list(d))
-	}
-	if m.env.limit.exceeded() {
-		m.trimProducers()
-	}
-}
-
-func (m *Manager) anyOnline() error {
-	var last error
-	for _, d := range m.dirs {
-		err := d.failed()
-		if err == nil {
-			return nil
-		}
-		last = err
-	}
-	return fmt.Errorf("every log dir failed: %w", last)
-}
-
-// partitions lists the folders of partitions in use. Folders of deleted partitions go
-// to the trash. Copies are noted for settleFutures, and strays for health. The metadata
-// log and other folders are ignored.
-func (d *dir) partitions() ([]logfile.PartitionKey, error) {
-	entries, err := d.env.fs.ReadDir(d.path)
-	if err != nil {
-		return nil, err
-	}
-	var keys []logfile.PartitionKey
-	for _, e := range entries {
-		name := e.Name()
-		topic, partition, ok := logfile.ParsePartitionDir(name)
-		if !ok && e.IsDir() {
-			d.noteRetired(name)
-		}
-		switch {
-		case !e.IsDir() || topic == logfile.MetadataTopic:
-		case ok:
-			keys = append(keys, logfile.PartitionKey{Topic: topic, Partition: partition})
-		case strings.HasSuffix(name, logfile.DeleteDirSuffix) && strings.Contains(name, "."):
-			d.trash.add(trashItem{path: filepath.Join(d.path, name)})
-		case strings.HasSuffix(name, logfile.FutureDirSuffix) && strings.Contains(name, "."):
-			d.futures = append(d.futures, name)
-		case strings.HasSuffix(name, logfile.StrayDirSuffix) && !strings.HasPrefix(name, logfile.MetadataTopic):
-			d.noteStray(filepath.Join(d.path, name))
-		default:
-			d.env.log.Info("ignoring a folder that belongs to no current partition", "folder", filepath.Join(d.path, name))
-		}
-	}
-	return keys, nil
-}
-
-// loadLog opens one partition. If it is damaged, only this partition stays closed. A
-// disk error takes the dir offline.
-func (m *Manager) loadLog(d *dir, key logfile.PartitionKey) {
-	c, known := m.options.Default, false
-	if m.options.TopicConfig != nil {
-		if own, ok := m.options.TopicConfig(key.Topic); ok {
-			c, known = own, true
-		}
-	}
-	l := newLog(d, TopicPartition{Topic: key.Topic, Partition: key.Partition}, d.partitionPath(key), c)
-	l.configured = known
-	if cleaned, ok := d.cleaned[key]; ok {
-		l.cleaned = cleaned
-	}
-	point, on := d.points[key], d.written(key)
-	if d.clean {
-		point = afterCleanStop
-	}
-	err := l.readTopicID()
-	on.recorded = l.expected(on)
-	if found := l.tp.TopicID; err == nil {
-		err = l.checkTopicID(on.recorded)
-		on.restoredID = l.tp.TopicID != found
-	}
-	if err == nil {
-		err = l.load(point, on)
-	}
-	if err == nil && d.clean {
-		err = l.checkEnd(d.points[key])
-	}
-	if err != nil {
-		l.retire(logfile.ErrClosed)
-		if isFatal(err) {
-			_ = d.fail(err)
-			return
-		}
-		m.env.log.Error("a partition cannot be opened", "partition", l.name(), "dir", d.path, "err", err)
-	} else {
-		l.SetHighWatermark(d.highWatermarks[key])
-	}
-	if err == nil && l.nameless(on) {
-		_ = l.setAside("it has no topic id, and its records were never flushed") // the dir is offline
-		return
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	switch {
-	case err != nil:
-		m.broken[key] = err
-		return
-	case m.logs[key] != nil:
-		m.twins = append(m.twins, l)
-	default:
-		m.logs[key] = l
-	}
-	m.addToLists(l)
-	d.logs++
-}
-
-// flushLoaded makes the data above the recovery points durable. After kill -9 it is
-// only in the page cache, and it must not count before the flush.
-func (d *dir) flushLoaded(logs []*Log) {
-	for _, l := range logs {
-		if l.flushState.flushed < l.end || l.names != l.flushState.namesSynced || l.flushState.newFolder || l.active().pinned != nil {
-			d.flusher.add(l)
-		}
-	}
-	d.flusher.round()
 }
 
 // retiredPath returns an unused folder name.

@@ -72,7 +72,7 @@ func (m *Manager) NewFuture(l *Log, dirID [16]byte) (*Future, error) {
 	// A dir of its own keeps the copy out of the checkpoints.
 	f := &Future{source: l, dir: d, copy: newLog(&dir{env: m.env, path: d.path, disk: d.disk}, l.TP(), d.retiredPath(l.TP(), logfile.FutureDirSuffix), l.Config())}
 	if _, err = f.copy.makeFolder(); err == nil {
-		err = f.copy.load(0, lines{start: l.LocalStartOffset()})
+		err = f.copy.load(logfile.Expected{Start: l.LocalStartOffset()}, false)
 	}
 	if err == nil && l.HasEvicted() {
 		err = f.restartAt(f.EndOffset())
@@ -367,7 +367,7 @@ func (f *Future) swap() (*Log, error) {
 	}
 	l := newLog(f.dir, old.tp, f.dir.partitionPath(old.key()), old.Config())
 	recorded := &logfile.LogEntry{Start: old.start, GapsKnown: true, Gaps: f.copy.gaps}
-	if err := l.load(afterCleanStop, lines{start: old.start, point: old.end, recorded: recorded}); err != nil {
+	if err := l.load(logfile.Expected{Entry: recorded, Clean: true, Point: old.end}, false); err != nil {
 		l.retire(logfile.ErrClosed)
 		return nil, f.dir.writeFailed(err)
 	}

@@ -37,13 +37,13 @@ func (m *Manager) SaveMoves(moves []Move) error {
 }
 
 // settleFutures handles the …-future folders after all logs are open; see Future.
-func (m *Manager) settleFutures() error {
+func (m *Manager) settleFutures(all []*logfile.Evidence) error {
 	for _, d := range m.dirs {
 		for key := range d.moves {
 			m.interrupted = append(m.interrupted, Move{key.Topic, key.Partition, d.id})
 		}
 		for _, name := range d.futures {
-			if err := m.settleFuture(d, name); err != nil {
+			if err := m.settleFuture(d, name, all); err != nil {
 				_ = d.writeFailed(err)
 			}
 		}
@@ -51,7 +51,7 @@ func (m *Manager) settleFutures() error {
 	return m.anyOnline()
 }
 
-func (m *Manager) settleFuture(d *dir, name string) error {
+func (m *Manager) settleFuture(d *dir, name string, all []*logfile.Evidence) error {
 	path := filepath.Join(d.path, name)
 	var key logfile.PartitionKey
 	// The name of the folder may have only the beginning of a long topic name.
@@ -78,15 +78,15 @@ func (m *Manager) settleFuture(d *dir, name string) error {
 		if err := d.promote(path, key); err != nil {
 			return err
 		}
-		return m.loadPromoted(d, key)
+		return m.loadPromoted(d, key, all)
 	default:
 		m.env.log.Info("ignoring a folder that belongs to no current partition", "folder", path)
 	}
 	return nil //nolint:nilerr // a dir or a partition that has failed was reported already
 }
 
-func (m *Manager) loadPromoted(d *dir, key logfile.PartitionKey) error {
-	m.loadLog(d, key)
+func (m *Manager) loadPromoted(d *dir, key logfile.PartitionKey, all []*logfile.Evidence) error {
+	m.loadLog(d, key, all)
 	if l := m.logs[key]; l != nil {
 		return l.Flush()
 	}

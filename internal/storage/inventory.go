@@ -21,11 +21,11 @@ import (
 //     file. So it is ahead of everything that waits for a checkpoint: retention, compaction and
 //     truncation. No append waits for it.
 //  2. A start replaces a checkpoint file with another checksum by the inventory's offsets.
-//  3. The recovery of each log compares topic id, start, end and leader epochs (recover_inventory.go).
+//  3. The recovery of each log compares topic id, start, end and leader epochs (logfile.Expected).
 //  4. If the closed segments are not those that the inventory knows, Log.survey checks them against
 //     their batches. That is also usual after a crash, so it is no reason for an alarm.
 //
-// An inventory that is missing or outdated proves nothing. The logs are then opened by their own files.
+// Without a valid inventory, the logs are opened by their own files.
 //
 // Rejected: an entry for each segment. Each roll, removal and compaction would have to change it, and
 // accept both the old and the new files meanwhile. The segments of a log have no gaps, so its start
@@ -36,8 +36,6 @@ type inventory struct {
 	// Inventory is the content of the files, apart from Files. That has the checksums of the small files as
 	// they are now.
 	logfile.Inventory
-	// trusted is true if the inventory was valid at the start.
-	trusted bool
 	// found is its Sequence at the start.
 	found int64
 	// loaded is true once all logs are open. Until then their entries do not change.
@@ -62,8 +60,8 @@ func (m *Manager) chooseInventoryID() {
 	}
 }
 
-// MarkMetadata puts the mark of the inventories into the metadata folder, once that exists. The next
-// start ignores inventories without it; see logfile.InventoryMark.
+// MarkMetadata puts the mark of the inventories into the metadata folder, once that exists. Without it
+// the next start must ask whether another program has run; see logfile.InventoryMark.
 func (m *Manager) MarkMetadata() error {
 	name := logfile.InventoryMarkPath(m.options.MetadataDir, m.inventoryID)
 	if _, err := m.env.fs.Stat(name); err == nil {
@@ -82,7 +80,8 @@ func (d *dir) readInventory() (damaged []string, _ error) {
 		return nil, err
 	}
 	v := &d.inventory
-	*v = inventory{Inventory: s.Inventory, trusted: s.Valid, found: s.Sequence, sizes: [2]int64{s.Size, s.Size}}
+	*v = inventory{Inventory: s.Inventory, found: s.Sequence, sizes: [2]int64{s.Size, s.Size}}
+	d.evidence = s.Evidence()
 	d.sequence.Store(v.Sequence)
 	v.Files = map[string]logfile.FileSums{}
 	for name, sum := range s.Sums {
@@ -148,7 +147,7 @@ func (d *dir) replaceSummed(name string, data []byte, changes map[logfile.Partit
 }
 
 // changedEntries returns the entries that differ from the inventory, and an empty one for each log
-// that is gone. A log that could not be opened keeps its entry.
+// that is gone. A log that could not be opened or is missing keeps its entry, until Create replaces it.
 func (d *dir) changedEntries() map[logfile.PartitionKey][]byte {
 	v := &d.inventory
 	if !v.loaded {
@@ -176,7 +175,8 @@ func (d *dir) changedEntries() map[logfile.PartitionKey][]byte {
 	d.manager.mu.Lock()
 	defer d.manager.mu.Unlock()
 	for key := range v.Logs {
-		if !present[key] && d.manager.broken[key] == nil {
+		_, missing := d.missing[key]
+		if !present[key] && d.manager.broken[key] == nil && (!missing || d.manager.reserved[key]) {
 			changes[key] = nil
 		}
 	}

@@ -37,7 +37,7 @@ func (l *Log) entry() (logfile.LogEntry, bool) {
 			e.CompactedBytes += s.size
 		}
 	}
-	if l.foreign && l.doubts != nil { // no segment fits these numbers, so the next start doubts the whole log again
+	if l.isForeign() { // no segment fits these numbers, so the next start doubts the whole log again
 		e.CompactedBelow, e.CompactedBytes = l.end, 0
 	}
 	return e, true

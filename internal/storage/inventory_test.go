@@ -226,14 +226,20 @@ func TestRepairsNameTheFile(t *testing.T) {
 	}
 }
 
-// Kafka and earlier releases remove the mark, and leave the inventory as it is.
+// stopAsAnotherProgram leaves the traces of Kafka: it removes the mark, stops with a newer broker epoch,
+// and leaves the inventory as it is.
+func (u *usedDir) stopAsAnotherProgram() {
+	u.loseMark(false)
+	u.check(writeFile(u.mem, "/data/"+logfile.CleanShutdownFile, []byte(`{"version":0,"brokerEpoch":99}`)))
+}
+
 func TestInventoryOfBeforeAnotherProgramProvesNothing(t *testing.T) {
 	u := newUsedDir(t, false)
 	u.down(true)
 	u.edit(logfile.SegmentName(0, logfile.LogSuffix), func([]byte) []byte { return nil })
 	u.edit(logfile.LeaderEpochsFile, func([]byte) []byte { return []byte("0\n4\n1 10\n2 20\n3 30\n4 40\n") })
 	u.check(writeFile(u.mem, "/data/"+logfile.StartOffsetsFile, logfile.EncodeOffsets(nil)))
-	u.o.InventoryMark = logfile.InventoryMark{Folder: true}
+	u.stopAsAnotherProgram()
 	for range 2 {
 		u.check(errors.Join(u.up(), u.survey()))
 		if u.StartOffset() != 10 || len(u.Damaged()) > 0 || len(u.repaired) > 0 {
@@ -249,7 +255,8 @@ func TestGapsOfAnotherProgramAreRecorded(t *testing.T) {
 	u := newUsedDir(t, false)
 	u.down(true)
 	u.edit(logfile.SegmentName(10, logfile.LogSuffix), func([]byte) []byte { return nil })
-	u.o.InventoryMark, u.o.Default.Compact = logfile.InventoryMark{Folder: true}, true
+	u.stopAsAnotherProgram()
+	u.o.Default.Compact = true
 	for range 2 {
 		u.check(errors.Join(u.up(), u.survey()))
 		if _, err := u.view(); err != nil {
@@ -343,23 +350,6 @@ func TestFileThatIsLostWhileTheNodeRunsIsDamage(t *testing.T) {
 		if _, err := u.AbortedTxns(10, 20); err == nil || len(u.m.WithDamage()) == 0 {
 			t.Errorf("%s: the aborted transactions show no damage: %v", what, err)
 		}
-	}
-}
-
-func TestFolderThatIsMovedByHandKeepsItsStart(t *testing.T) {
-	u := newUsedDir(t, false)
-	want := must(u.view())(t)
-	u.o.Dirs, u.o.Seed = append(u.o.Dirs, "/other"), 1 // the same seed would give both dirs one id
-	u.down(true)
-	u.check(u.up())
-	u.down(true)
-	u.check(u.mem.Rename(folderPath, "/other/t-0"))
-	for range 2 {
-		u.check(u.up())
-		if got, err := u.view(); err != nil || got != want || len(u.repaired) > 0 || u.m.Missing("t", 0) != NotMissing {
-			t.Fatalf("the repairs are %v, the absence %v, and the log is\n%s%v", u.repaired, u.m.Missing("t", 0), got, err)
-		}
-		u.down(false)
 	}
 }
 

@@ -49,7 +49,7 @@ func TestRecordsOfTheJournalAreNotOverlooked(t *testing.T) {
 	want("start and stop Ottla")
 	r.must(killed.Remove(journalPath))
 	r.must(killed.Remove("/data/" + logfile.JournalNeededFile))
-	want("offsets from 1 to 1 were flushed")
+	want("offsets from 1 to 1 are missing, although they were flushed")
 
 	warnings := openJournalRig(t, killed).m.Warnings(1, nil)
 	if !slices.ContainsFunc(warnings, func(f health.Finding) bool { return f.Code == health.RecordsDamaged && f.Detail == "t-0 from offset 1" }) {

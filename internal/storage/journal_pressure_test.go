@@ -322,7 +322,7 @@ func TestNewLogsBeginInTheJournal(t *testing.T) {
 		after := openJournalRig(t, disk)
 		for _, after := range []*journalRig{after, after.powerLoss()} {
 			for p := range 3 {
-				if l := after.log(p); l == nil || l.TP().TopicID != [16]byte{1} || after.m.Missing("t", int32(p)) != NotMissing {
+				if l := after.log(p); l == nil || l.TP().TopicID != [16]byte{1} || after.m.Verdict(l.TP()).Incomplete() {
 					t.Fatalf("partition %d is missing, or lacks its topic id", p)
 				}
 				after.want(p, "a", "b")

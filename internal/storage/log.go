@@ -130,14 +130,12 @@ type Log struct {
 	removals removals
 	// damage lists the ranges that cannot be served, by offset.
 	damage []Damage
-	// doubts is nil unless the log may lack its end.
+	// doubts is nil unless the log is Short or Foreign.
 	doubts *doubts
 	// gaps are the offsets between segments that are no damage, sorted. The slice is never changed in place.
 	gaps []logfile.Span
 	// gapsUnknown is true until survey has found the gaps of a log that another program has written.
 	gapsUnknown bool
-	// foreign is true from a start that has found other batches than the log had until a truncation.
-	foreign bool
 	// unsurveyed is true until survey has checked the segments that need it.
 	unsurveyed bool
 	// unreadable is an offset at which the disk gave a read an error, or nil. Reads still try it.
@@ -155,8 +153,6 @@ type Log struct {
 
 	// compacted is true if the recovery found traces of compaction.
 	compacted bool
-	// moved is true if the folder was in another log dir at the last stop.
-	moved bool
 	// ownFrom is the log end at open. This process wrote the batches above it.
 	ownFrom int64
 

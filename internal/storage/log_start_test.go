@@ -66,6 +66,8 @@ func TestStartAboveTheEndKeepsTheSegment(t *testing.T) {
 	r := newJournalRig(t, 1)
 	r.round("precious")
 	r.must(r.m.Close(-1))
+	removeInventory(t, r.mem) // only a folder that is taken over after a crash has no second witness of its start
+	r.must(r.mem.Remove("/data/" + logfile.CleanShutdownFile))
 	r.must(writeFile(r.mem, "/data/"+logfile.StartOffsetsFile, []byte("0\n1\nt 0 900\n")))
 	if dump := openJournalRig(t, r.mem).dump(journaledPath + ".0.0" + logfile.CutSuffix); !strings.Contains(dump, "precious") {
 		t.Errorf("the kept segment has\n%s", dump)

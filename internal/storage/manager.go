@@ -31,8 +31,6 @@ type Manager struct {
 	mark        incompleteMark
 	// compared is true once findOlderDirs has run.
 	compared bool
-	// atStart has the entries of all dirs while their logs are loaded, if there are several dirs.
-	atStart []logfile.Inventory
 	// inventoryID is the id of the inventories of all dirs. It does not change after open.
 	inventoryID uint64
 	// bufferAllowed is true if appends may wait in the buffer; see AllowBuffer.
@@ -115,17 +113,12 @@ func (m *Manager) open(ctx context.Context) error {
 	}
 	m.findOlderDirs()
 	m.limitSegments()
-	errs := make([]error, len(m.dirs))
-	parallel(len(m.dirs), len(m.dirs), func(i int) { errs[i] = m.loadDir(ctx, m.dirs[i]) })
-	if err := errors.Join(errs...); err != nil {
+	if err := m.loadDirs(ctx); err != nil {
 		return err
 	}
-	m.measureDirs()
-	if err := m.settleFutures(); err != nil {
-		return err
+	if m.eachDir((*dir).record) == nil { // on a full disk the next checkpoint tries again
+		m.forgetMoved()
 	}
-	m.settleMoved()
-	_ = m.eachDir((*dir).record) // on a full disk the next checkpoint tries again
 	return m.anyOnline()
 }
 

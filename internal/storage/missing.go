@@ -1,108 +1,108 @@
 package storage
 
 import (
-	"cmp"
+	"fmt"
 	"maps"
-	"slices"
-	"strings"
 
 	"ottla/internal/storage/logfile"
 )
 
-// A partition without records has no folder. So a missing folder is a loss only if the checkpoint files
-// list records of the partition.
+// This file keeps the verdict on the partitions that have no log, because their folder is missing or
+// cannot be opened. The inventory keeps their entries meanwhile, for the day when the folder returns.
 
-// Absence says whether the folder of a partition with records was missing at the open.
-type Absence int
-
-const (
-	// NotMissing is also the answer for a partition that never had records here.
-	NotMissing Absence = iota
-	// MaybeMissing means that the folder was missing after a crash. The checkpoint files may then still
-	// list a deleted topic of that name.
-	MaybeMissing
-	// SurelyMissing means that the folder was missing after a clean stop.
-	SurelyMissing
-)
-
-func (d *dir) noteRetired(folder string) {
-	var key logfile.PartitionKey
-	var ok bool
-	if key.Topic, key.Partition, ok = logfile.ParsePartitionDir(folder[:max(0, strings.LastIndexByte(folder, '.'))]); !ok {
-		return
-	}
-	if d.retired == nil {
-		d.retired = map[logfile.PartitionKey]bool{}
-	}
-	d.retired[key] = true
-}
-
-// findMissing compares the checkpoints with the folders, before either changes.
-func (d *dir) findMissing(folders []logfile.PartitionKey) {
-	d.missing = map[logfile.PartitionKey]Absence{}
-	for _, offsets := range []map[logfile.PartitionKey]int64{d.points, d.flushed} {
-		for key, offset := range offsets {
-			if offset > 0 && d.clean {
-				d.missing[key] = SurelyMissing
-			} else if offset > 0 && !d.retired[key] {
-				d.missing[key] = MaybeMissing
-			}
-		}
-	}
-	for key := range d.missingOnDisk {
-		d.missing[key] = SurelyMissing
-	}
-	for _, key := range folders {
-		delete(d.missing, key)
-	}
-	d.retired = nil
+// findMissing durably notes the logs whose folder has left the dir, before a checkpoint forgets them.
+func (d *dir) findMissing(evidence *logfile.Evidence) {
+	d.missing = evidence.Lacking()
 	_ = d.writeMissing() // on a full disk this process still knows
 }
 
-// writeMissing saves the partitions that are SurelyMissing, because the next checkpoint files will no
-// longer list them.
+// writeMissing saves the names in missing.
 func (d *dir) writeMissing() error {
 	var lines []logfile.OffsetLine
 	d.manager.mu.Lock()
-	for key, absence := range d.missing {
-		if absence == SurelyMissing {
-			lines = append(lines, logfile.OffsetLine{PartitionKey: key})
-		}
+	for _, key := range sortedKeys(d.missing) {
+		lines = append(lines, logfile.OffsetLine{PartitionKey: key})
 	}
 	d.manager.mu.Unlock()
-	slices.SortFunc(lines, func(a, b logfile.OffsetLine) int {
-		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
 	return d.write(logfile.MissingFile, &d.missingOnDisk, noLine, lines...)
 }
 
-// Missing tells whether a partition without a log had records in some dir. Later opens repeat the
-// answer SurelyMissing until ForgetMissing is called.
-func (m *Manager) Missing(topic string, partition int32) (absence Absence) {
+// missingFrom returns the dir from which the folder of a partition is missing, or nil.
+func (m *Manager) missingFrom(tp TopicPartition) *dir {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, d := range m.dirs {
-		absence = max(absence, d.missing[logfile.PartitionKey{Topic: topic, Partition: partition}])
+		if id, missing := d.missing[logfile.PartitionKey{Topic: tp.Topic, Partition: tp.Partition}]; missing && logfile.SameTopic(id, tp.TopicID) {
+			return d
+		}
 	}
-	return absence
+	return nil
 }
 
-// ForgetMissing forgets the partitions for which keep is false.
-func (m *Manager) ForgetMissing(keep func(topic string, partition int32) bool) {
+// forgetMoved forgets the missing folders that another dir has. The inventory of that dir must have them first.
+func (m *Manager) forgetMoved() {
+	m.ForgetMissing(func(tp TopicPartition) bool {
+		l := m.Log(tp.Topic, tp.Partition)
+		return l == nil || !logfile.SameTopic(l.TP().TopicID, tp.TopicID)
+	})
+}
+
+// ForgetMissing ends the verdict logfile.Absent of the partitions for which keep is false. Until then,
+// later opens repeat it.
+func (m *Manager) ForgetMissing(keep func(TopicPartition) bool) {
 	for _, d := range m.dirs {
 		m.mu.Lock()
-		before := d.missing
+		left := maps.Clone(d.missing)
 		m.mu.Unlock()
-		if len(before) == 0 {
+		before := len(left)
+		maps.DeleteFunc(left, func(key logfile.PartitionKey, id [16]byte) bool {
+			return !keep(TopicPartition{Topic: key.Topic, TopicID: id, Partition: key.Partition})
+		})
+		if len(left) == before {
 			continue
 		}
-		left := maps.Clone(before)
-		maps.DeleteFunc(left, func(key logfile.PartitionKey, _ Absence) bool { return !keep(key.Topic, key.Partition) })
 		m.mu.Lock()
 		d.missing = left
 		m.mu.Unlock()
-		if d.failed() == nil {
-			_ = d.writeMissing() // the next open drops a partition that has a folder again
+		if d.failed() == nil && d.writeMissing() == nil {
+			_ = d.record() // after a failure the next open repeats the verdict, which is safe
 		}
 	}
+}
+
+// BrokenBy returns the error for which the folder of a partition could not be opened, or nil.
+func (m *Manager) BrokenBy(topic string, partition int32) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.broken[logfile.PartitionKey{Topic: topic, Partition: partition}]
+}
+
+// SetAsideBroken renames the folder of a partition that could not be opened to …-stray. The partition
+// is logfile.Absent from then on, and Create accepts it.
+func (m *Manager) SetAsideBroken(tp TopicPartition) error {
+	key := logfile.PartitionKey{Topic: tp.Topic, Partition: tp.Partition}
+	for _, d := range m.dirs {
+		if _, err := m.env.fs.Stat(d.partitionPath(key)); err != nil || d.failed() != nil {
+			continue
+		}
+		m.mu.Lock()
+		d.missing[key] = tp.TopicID
+		m.mu.Unlock()
+		if err := d.writeMissing(); err != nil {
+			return err
+		}
+		path := d.retiredPath(tp, logfile.StrayDirSuffix)
+		if err := m.env.fs.Rename(d.partitionPath(key), path); err != nil {
+			return d.writeFailed(err)
+		}
+		d.noteStray(path)
+		m.env.repaired(d.partitionPath(key), fmt.Sprintf("it cannot be opened, and was renamed to %s: %v", path, m.BrokenBy(tp.Topic, tp.Partition)))
+		if err := m.env.fs.SyncDir(d.path); err != nil {
+			return d.fail(err)
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.broken, key)
+	return nil
 }

@@ -25,11 +25,11 @@ func OpenLog(o LogOptions) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	point := o.RecoveryPoint
-	if !existed {
-		point = 0
+	x := logfile.Expected{Start: o.Start}
+	if existed {
+		x.Point = o.RecoveryPoint
 	}
-	if err := l.load(point, lines{start: o.Start}); err != nil {
+	if err := l.load(x, false); err != nil {
 		l.retire(logfile.ErrClosed)
 		return nil, fmt.Errorf("open log %s: %w", o.Path, err)
 	}

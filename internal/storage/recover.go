@@ -69,9 +69,10 @@ const afterCleanStop int64 = math.MaxInt64
 // CRC is wrong.
 type recovery struct {
 	log          *Log
+	expected     logfile.Expected
 	folder       logfile.Folder
 	point        int64 // everything below is durable
-	start        int64 // start offset in the checkpoint, or the local start
+	start        int64 // the log start, or the local start
 	evicted      Evicted
 	snapshot     int64 // offset of the producer snapshot in use: P
 	epoch        int32 // epoch of the last batch
@@ -84,45 +85,43 @@ type recovery struct {
 	cut          bool  // the end of the log was removed
 	rebuilt      bool  // indexes were wrong and were rebuilt
 	compacted    bool  // a batch shows traces of compaction
-	flushed      int64 // offset in .ottla_flushed, 0 if unknown
-	closedAt     int64 // log end at the clean stop, 0 if unknown
 	bound        int64 // invalid bytes below it are damage, and above it a torn tail
 	known        int64 // the log is known to have reached this offset
 	unflushedPos int64 // position of the first batch in the scanned segment that may not be synced
 	seal         bool  // the last segment must not be appended to
-	// recorded is the entry in the inventory, or nil.
-	recorded *logfile.LogEntry
-	// wrongEpochs is true if epochsOnFile come from that entry.
+	// wrongEpochs is true if epochsOnFile come from the inventory.
 	wrongEpochs bool
-	// earlierEpoch is true if a batch has a lower leader epoch than that entry says.
+	// earlierEpoch is true if a batch has a lower leader epoch than the inventory says.
 	earlierEpoch bool
-	// restoredID is true if the topic id comes from that entry.
-	restoredID bool
+	// nameless is true if the topic id comes from the inventory.
+	nameless bool
 	// journaled has the log's batches in the journal.
 	journaled []logfile.JournalBatch
 	// lacking has those among them that must be replayed.
 	lacking []logfile.JournalBatch
 }
 
-// load opens the existing folder of the log. on has the log's lines of the
-// checkpoints. point is the recovery point, or afterCleanStop.
-func (l *Log) load(point int64, on lines) error {
-	r := recovery{log: l, point: point, start: on.start, flushed: on.flushed, recorded: on.recorded, restoredID: on.restoredID}
-	r.useRecorded()
-	if point == afterCleanStop {
-		r.closedAt = on.point
+// load opens the existing folder of the log. nameless is true if the folder has lost its topic id.
+func (l *Log) load(x logfile.Expected, nameless bool) error {
+	r := recovery{log: l, expected: x, point: x.Point, nameless: nameless}
+	if x.Clean {
+		r.point = afterCleanStop
+	}
+	if l.gapsUnknown = x.Entry == nil || !x.Entry.GapsKnown; x.Entry != nil {
+		l.gaps = x.Entry.Gaps
 	}
 	var err error
 	if r.folder, err = cleanUpFolder(l.env.fs, l.path); err != nil {
 		return err
 	}
+	if r.haveEpochs, err = l.loadEpochs(); err != nil {
+		return err
+	}
+	r.findStart()
 	if err := r.readEvicted(); err != nil {
 		return err
 	}
 	if err := l.openSegments(r.folder, r.start); err != nil {
-		return err
-	}
-	if r.haveEpochs, err = l.loadEpochs(); err != nil {
 		return err
 	}
 	r.expectAborts()
@@ -269,7 +268,7 @@ func (r *recovery) loadProducers(limit int64) {
 		}
 		list, ok := l.readSnapshot(offset)
 		if !ok {
-			if r.recorded != nil && r.point == afterCleanStop { // a power loss may tear one
+			if r.expected.Entry != nil && r.point == afterCleanStop { // a power loss may tear one
 				l.env.repaired(l.snapshotPath(offset), "it was damaged, so the producers were read from the batches")
 			}
 			l.dropSnapshots(func(o int64) bool { return o == offset })

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -18,7 +19,7 @@ func (l *Log) keepsDamage() bool { return l.dir.flusher != nil }
 func (r *recovery) setBound() {
 	l := r.log
 	if r.point == afterCleanStop {
-		r.known = r.closedAt
+		r.known = r.expected.Point
 		if r.known == 0 {
 			r.known = r.snapshotAt()
 		}
@@ -28,7 +29,7 @@ func (r *recovery) setBound() {
 		}
 		return
 	}
-	r.known = max(r.point, r.flushed)
+	r.known = max(r.point, r.expected.Flushed)
 	r.bound = r.known
 	if l.durable() || l.config.Load().Compact {
 		r.bound = max(r.bound, l.active().base)
@@ -60,8 +61,8 @@ func (r *recovery) checkJump(s *segment, scan *logfile.Scanner) error {
 		return nil
 	}
 	var atEnd int64
-	if s == l.active() {
-		atEnd = r.closedAt
+	if s == l.active() && r.expected.Clean {
+		atEnd = r.expected.Point
 	}
 	next, err := baseOffsetAt(scan.File, scan.Pos+scan.Size, s.size, atEnd)
 	if err != nil || next != max(l.end, s.base)+int64(b.LastOffsetDelta())+1 {
@@ -113,6 +114,9 @@ func (r *recovery) passDamage(s *segment, scan *logfile.Scanner) (next int64, cu
 // they are kept in a separate file, which Kafka and Ottla ignore.
 func (r *recovery) cutTail(s *segment, scan *logfile.Scanner, find *resync, pos int64, found bool) error {
 	l := r.log
+	if !found && logfile.IsBadCRC(scan.Err) {
+		return r.cutWholeBatch(s, scan)
+	}
 	if !found {
 		l.env.log.Info("cutting the end of a log that was not flushed; an unfinished write is normal after a crash", "file", l.logFile(s),
 			"segment", s.base, "position", scan.Pos, "bytes", s.size-scan.Pos, "offset", l.end, "reason", scan.Err)
@@ -128,6 +132,19 @@ func (r *recovery) cutTail(s *segment, scan *logfile.Scanner, find *resync, pos 
 	}
 	l.env.log.Error("cutting the end of a log that was not flushed", "file", l.logFile(s), "segment", s.base, "position", scan.Pos,
 		"bytes", s.size-scan.Pos, "offset", l.end, "sound batches behind", batches, "their last offset", last, "kept in", kept, "reason", scan.Err)
+	return r.cutFile(s, scan.Pos)
+}
+
+// cutWholeBatch removes a last batch that has all its bytes, but a wrong checksum. A power loss can leave
+// such a batch, and so can damage to one that was acknowledged in the last second.
+func (r *recovery) cutWholeBatch(s *segment, scan *logfile.Scanner) error {
+	l := r.log
+	kept, err := l.keepBytes(s, scan.Pos, s.size)
+	if err != nil && !IsTransient(err) { // a full disk must not keep the node from starting
+		return err
+	}
+	l.env.log.Warn("cutting a last batch whose checksum is wrong. Unless the machine has lost its power, check the disk", "file", l.logFile(s),
+		"position", scan.Pos, "bytes", s.size-scan.Pos, "offset", l.end, "kept in", cmp.Or(kept, "nothing, for lack of space or files"))
 	return r.cutFile(s, scan.Pos)
 }
 
@@ -209,17 +226,13 @@ func (r *recovery) cutAt(s *segment, scan *logfile.Scanner) error {
 // missEnd adds the offsets that are missing at the end of the log as damage.
 func (r *recovery) missEnd() {
 	l := r.log
-	if !l.keepsDamage() || l.end >= r.known || r.recorded == nil && r.point == afterCleanStop && l.end == r.snapshotAt() {
-		return // a clean stop takes a snapshot at the end, so the recovery point is wrong, or the folder is an older copy; see findDoubt
+	if !l.keepsDamage() || l.end >= r.known || r.expected.Entry == nil && r.point == afterCleanStop && l.end == r.snapshotAt() {
+		return // a clean stop takes a snapshot at the end, so the recovery point is wrong, or the folder is an older copy; see judge
 	}
 	s := l.active()
 	l.addDamage(s, Damage{File: l.logFile(s), Segment: s.base, From: l.end, To: r.known, Pos: s.size, End: s.size,
-		Reason: endsEarly(l.end, r.known)})
+		Reason: logfile.EndsEarly(l.end, r.known)})
 	l.end, r.seal = r.known, true
-}
-
-func endsEarly(end, known int64) string {
-	return fmt.Sprintf("the log ends at offset %d, it was flushed up to %d", end, known)
 }
 
 // snapshotAt returns the offset of the newest producer snapshot that was found, -1
@@ -231,12 +244,18 @@ func (r *recovery) snapshotAt() int64 {
 	return logfile.NoOffset
 }
 
-// missStart adds the offsets that are missing at the beginning of a log as damage. Without the
-// inventory it finds them only after a clean stop, by the first leader epoch, which retention keeps at
-// the log start. It then also checks for gaps after empty segments, which the scan has not covered.
+// missStart adds the offsets that are missing at the beginning of a log as damage. Without a
+// valid inventory it finds them by the first leader epoch, which retention keeps at the log start. After a
+// crash that needs the start in an outdated inventory too, because the file of the epochs may lag. It then
+// also checks for gaps after empty segments, which the scan has not covered.
 func (r *recovery) missStart() error {
-	l := r.log
-	if !l.keepsDamage() || r.compareStart() || r.point != afterCleanStop {
+	l, begin := r.log, r.start
+	if !l.keepsDamage() || r.compareStart() {
+		return nil
+	}
+	if e := r.expected.Outdated; e != nil {
+		begin = max(begin, e.Start)
+	} else if r.point != afterCleanStop {
 		return nil
 	}
 	for _, s := range l.segments[:len(l.segments)-1] {
@@ -250,7 +269,7 @@ func (r *recovery) missStart() error {
 	if l.config.Load().Compact || l.cleaned > 0 || len(r.epochsOnFile) == 0 {
 		return nil
 	}
-	if begin := max(r.start, r.epochsOnFile[0].Start); begin < l.segments[0].base {
+	if begin = max(begin, r.epochsOnFile[0].Start); begin < l.segments[0].base {
 		r.missFrom(begin)
 	}
 	return nil
@@ -264,21 +283,12 @@ func (r *recovery) missFrom(begin int64) {
 	l.start = begin
 }
 
-// settleEnd handles an end that is missing or damaged. The doubt comes first, because the new segment
-// hides the damage from the next start.
-func (r *recovery) settleEnd() error {
-	if err := r.findDoubt(); err != nil || !r.seal {
-		return err
-	}
-	return r.sealLast()
-}
-
-// sealLast starts a new segment at the end, so that nothing is appended after
+// sealLast starts a new segment if the end is damaged, so that nothing is appended after
 // damage in the same file.
 func (r *recovery) sealLast() error {
 	l := r.log
 	old := l.active()
-	if old.base == l.end {
+	if !r.seal || old.base == l.end {
 		return nil
 	}
 	old.finish()

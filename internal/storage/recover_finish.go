@@ -16,10 +16,10 @@ func (r *recovery) finish() error {
 		return err
 	}
 	r.keepRecordedEpochs()
-	if err := r.settleEnd(); err != nil {
+	if err := r.judge(); err != nil { // first, because a new last segment hides the damage from the next start
 		return err
 	}
-	if err := r.compareContent(); err != nil {
+	if err := r.sealLast(); err != nil {
 		return err
 	}
 	if l.end < l.start {

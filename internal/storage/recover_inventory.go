@@ -52,20 +52,6 @@ func (d *dir) restoreCheckpoint(c checkpointFile) error {
 	return nil // the next start finds it again
 }
 
-// expected returns the entry with which a log is compared, or nil. A log that this node made just before a
-// crash has no entry, but it began at offset 0.
-func (l *Log) expected(on lines) *logfile.LogEntry {
-	d, e := l.dir, on.recorded
-	if e == nil && d.clean {
-		e = d.manager.movedByHand(l)
-		l.moved = e != nil
-	}
-	if e == nil && d.inventory.trusted && !d.clean && on.point == 0 {
-		return &logfile.LogEntry{GapsKnown: true}
-	}
-	return e
-}
-
 // checkTopicID compares the topic id of the folder with the inventory. It writes the file again if that
 // has no id. A file with another id may belong to the folder of another topic, so the log is not opened.
 func (l *Log) checkTopicID(e *logfile.LogEntry) error {
@@ -88,23 +74,23 @@ func (l *Log) checkTopicID(e *logfile.LogEntry) error {
 	return nil // the next start finds it again
 }
 
-// useRecorded takes the start and the end of the log from the inventory, which is written before the
-// checkpoint files.
-func (r *recovery) useRecorded() {
-	l, e := r.log, r.recorded
-	l.gapsUnknown = e == nil || !e.GapsKnown
-	if e != nil {
-		r.start, r.flushed, l.gaps = max(r.start, e.Start), max(r.flushed, e.End), e.Gaps
+// findStart sets the log start. It needs the leader epochs of the file.
+func (r *recovery) findStart() {
+	l := r.log
+	var wrong bool
+	if r.start, wrong = r.expected.LogStart(r.folder, l.epochs.Entries); wrong {
+		l.env.repaired(filepath.Join(l.dir.path, logfile.StartOffsetsFile), fmt.Sprintf(
+			"it says that %s starts at offset %d, but the log's own files say %d, so the node keeps the records from there on", l.name(), r.expected.Start, r.start))
 	}
 }
 
 // expectAborts notes the segments whose transaction index must be verified even if it is empty.
 func (r *recovery) expectAborts() {
-	if r.recorded == nil {
+	if r.expected.Entry == nil {
 		return
 	}
 	segments := r.log.segments
-	for _, span := range r.recorded.Aborts {
+	for _, span := range r.expected.Entry.Aborts {
 		for _, s := range segments[floor(segments, span.From):] {
 			if s.base >= span.To {
 				break
@@ -116,7 +102,7 @@ func (r *recovery) expectAborts() {
 
 // checkEpochs replaces the leader epochs of the file if they contradict the inventory.
 func (r *recovery) checkEpochs() {
-	l, e := r.log, r.recorded
+	l, e := r.log, r.expected.Entry
 	if e == nil || e.HasEpochs(l.epochs.Entries, r.start, r.point == afterCleanStop) {
 		return
 	}
@@ -127,7 +113,7 @@ func (r *recovery) checkEpochs() {
 // keepRecordedEpochs undoes what the scan has changed in the leader epochs that the inventory has. The
 // batches do not show where an epoch began if its first offsets have no records.
 func (r *recovery) keepRecordedEpochs() {
-	l, e := r.log, r.recorded
+	l, e := r.log, r.expected.Entry
 	if e == nil || len(e.Epochs) == 0 {
 		return
 	}
@@ -142,7 +128,7 @@ func (r *recovery) keepRecordedEpochs() {
 
 // lacksNewest tells whether the time index of the last segment is short. last is its last entry up to an offset.
 func (r *recovery) lacksNewest(s *segment, last logfile.TimeEntry, upTo int64) bool {
-	e := r.recorded
+	e := r.expected.Entry
 	return e != nil && e.Newest.Timestamp > last.Timestamp && s.base <= e.Newest.Offset && e.Newest.Offset <= upTo
 }
 
@@ -150,7 +136,7 @@ func (r *recovery) lacksNewest(s *segment, last logfile.TimeEntry, upTo int64) b
 // false if the inventory does not know the log.
 func (r *recovery) compareStart() bool {
 	l := r.log
-	if r.recorded == nil {
+	if r.expected.Entry == nil {
 		return false
 	}
 	if !logfile.Covers(l.gaps, r.start, l.segments[0].base) {
@@ -159,30 +145,9 @@ func (r *recovery) compareStart() bool {
 	return true
 }
 
-// compareContent raises a doubt about the whole log if its batches are not those that it had. Nothing
-// tells from where on they differ, so only a complete copy of another replica can replace them.
-func (r *recovery) compareContent() error {
-	l, e := r.log, r.recorded
-	var why string
-	switch {
-	case e == nil:
-		return nil
-	case e.Uncompacted(r.folder):
-		why = "its segments are larger than compaction has left them, so deleted keys may have returned"
-	case r.earlierEpoch:
-		why = "it has batches of an earlier leader epoch, which a later leader has replaced"
-	case r.restoredID && (len(l.damage) > 0 || r.point == afterCleanStop && l.end != e.End):
-		why = "it has neither its topic id nor its records, so it may belong to another topic"
-	default:
-		return nil
-	}
-	l.foreign = true
-	return l.raiseDoubt(Doubt{File: l.path, Reason: why, Intact: l.start})
-}
-
 // noteEpoch compares the leader epoch of a scanned batch with the inventory. epochOf handles a higher one.
 func (r *recovery) noteEpoch(b record.Batch) {
-	if e := r.recorded; e != nil && b.BaseOffset() < e.End && b.BaseOffset() >= e.Start && b.LeaderEpoch() > logfile.NoEpoch {
+	if e := r.expected.Entry; e != nil && b.BaseOffset() < e.End && b.BaseOffset() >= e.Start && b.LeaderEpoch() > logfile.NoEpoch {
 		recorded := logfile.EpochCache{Entries: e.Epochs}
 		r.earlierEpoch = r.earlierEpoch || b.LeaderEpoch() < recorded.At(b.BaseOffset())
 	}
@@ -197,7 +162,7 @@ func (r *recovery) compareSegments() {
 	if r.rebuilt && r.point == afterCleanStop && len(l.damage) == 0 && !l.active().leftClean() {
 		r.indexRebuilt(l.active())
 	}
-	same := r.recorded != nil && r.recorded.Segments == l.hashSegments()
+	same := r.expected.Entry != nil && r.expected.Entry.Segments == l.hashSegments()
 	for _, s := range l.segments[:len(l.segments)-1] {
 		s.unchecked = !same
 		s.gapSeen.Store(same)
@@ -210,7 +175,7 @@ func (r *recovery) compareSegments() {
 // they were durable.
 func (r *recovery) indexRebuilt(s *segment) {
 	l := r.log
-	if i := slices.Index(l.segments, s); r.recorded != nil && s.size > 0 && (i == len(l.segments)-1 || l.segments[i+1].base > r.start) {
+	if i := slices.Index(l.segments, s); r.expected.Entry != nil && s.size > 0 && (i == len(l.segments)-1 || l.segments[i+1].base > r.start) {
 		l.env.repaired(s.file.Path(), "its offset index or time index was missing or wrong, and was built again")
 	}
 }

@@ -24,7 +24,7 @@ func (r *recovery) useJournal() error {
 	}
 	r.lacking = slices.DeleteFunc(p.lackingOf(l.key(), all), otherTopic)
 	r.journaled = slices.DeleteFunc(all, otherTopic)
-	r.flushed = max(r.flushed, p.points[l.key()])
+	r.expected.Flushed = max(r.expected.Flushed, p.points[l.key()])
 	return r.dropEmptyLast()
 }
 
@@ -40,7 +40,7 @@ func (r *recovery) dropEmptyLast() error {
 	if s.size > 0 || newest.Segment != l.segments[n-2].base || newest.LastOffset() < s.base {
 		return nil
 	}
-	l.segments, r.flushed = l.segments[:n-1], max(r.flushed, s.base)
+	l.segments, r.expected.Flushed = l.segments[:n-1], max(r.expected.Flushed, s.base)
 	if err := s.removeFiles(); err != nil {
 		return err
 	}

@@ -13,8 +13,8 @@ import (
 // may belong to an earlier topic with this name (P14). None of them was flushed, because a flush
 // includes the id. If the log was ever flushed, it has lost its id in another way, and nameless returns
 // false.
-func (l *Log) nameless(on lines) bool {
-	return l.tp.TopicID == [16]byte{} && l.end > l.start && !l.dir.clean && on.point == 0 && on.flushed == 0
+func (l *Log) nameless(x logfile.Expected) bool {
+	return l.tp.TopicID == [16]byte{} && l.end > l.start && !x.Clean && x.Flushed == 0
 }
 
 // setAside closes a log that the Manager does not list, and durably renames its folder

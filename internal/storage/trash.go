@@ -56,7 +56,11 @@ func (d *dir) emptyTrash(now time.Time) {
 	if d.reserve.gone.Load() || d.scarce.Load() {
 		now = farFuture
 	}
-	for _, item := range d.trash.take(now) {
+	due := d.trash.take(now)
+	if slices.ContainsFunc(due, func(item trashItem) bool { return strings.HasSuffix(item.path, logfile.DeleteDirSuffix) }) {
+		_ = d.record() // until then, only that folder shows that its log was deleted; a full disk needs the space more
+	}
+	for _, item := range due {
 		if err := d.disk.Do(iosched.Request{Kind: iosched.Deletion}, func() error { return d.env.fs.RemoveAll(item.path) }); err != nil {
 			if item.failure == nil {
 				d.env.log.Warn("cannot remove the files of a deleted partition or segment, trying again", "path", item.path, "err", err)

@@ -144,7 +144,9 @@ func (l *Log) shorten(segments []*segment, end int64) {
 	l.flushState.notified = logfile.NoOffset // the same offset now means other records
 	l.epochs.TruncateEnd(end)
 	l.recent.reset()
-	l.foreign = false
+	if l.isForeign() {
+		l.doubts.Condition = logfile.Short
+	}
 	l.forgetDamage(l.start, end)
 	l.gaps = slices.DeleteFunc(slices.Clone(l.gaps), func(gap logfile.Span) bool { return gap.To > end })
 	l.touched = true

@@ -11,44 +11,54 @@ import (
 	"ottla/internal/vfs"
 )
 
-// Doubt says that a log may lack its last records, although they were flushed. Such a log must not
-// lead while another replica may have them; replica/doubt.go acts on it.
-//
-// A recovery continues the log after the missing offsets, and the next checkpoint forgets them. So an
-// empty file END.INTACT.doubt keeps the doubt until EndDoubt. END is the log end when it was written.
-type Doubt struct {
+// Verdict is what the start has found out about a replica. One that is Incomplete must not lead while
+// another replica may have its records; replica/doubt.go acts on that.
+type Verdict struct {
+	logfile.Verdict
 	// File is the damaged file, or the folder of the log.
-	File   string
-	Reason string
-	// Intact is the offset after the last batch that can be trusted.
-	Intact int64
+	File string
 }
 
-// doubts has what a log knows of its Doubt.
+// doubts keeps the verdict on a log that is Short or Foreign. A recovery continues the log after the
+// missing offsets, and the next checkpoint forgets them. So an empty file END.INTACT.doubt keeps the
+// verdict until EndDoubt. END is the log end when it was written.
 type doubts struct {
-	Doubt
-	// markers are the names of the files that keep it.
+	Verdict
+	// markers are the names of those files.
 	markers []string
 }
 
-// DoubtfulEnd returns the doubt that the recovery or RaiseDoubt has noted, until EndDoubt.
-func (l *Log) DoubtfulEnd() (Doubt, bool) {
+// Verdict returns the verdict on a partition. One that is Incomplete lasts until EndDoubt or ForgetMissing.
+func (m *Manager) Verdict(tp TopicPartition) Verdict {
+	var v Verdict
+	if l := m.Log(tp.Topic, tp.Partition); l != nil {
+		v = l.verdict()
+	}
+	if d := m.missingFrom(tp); d != nil && !v.Incomplete() {
+		path := d.partitionPath(logfile.PartitionKey{Topic: tp.Topic, Partition: tp.Partition})
+		return Verdict{logfile.Verdict{Condition: logfile.Absent, Reason: "the folder is missing"}, path}
+	}
+	return v
+}
+
+func (l *Log) verdict() Verdict {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.doubts == nil {
-		return Doubt{}, false
+	if l.doubts != nil {
+		return l.doubts.Verdict
 	}
-	return l.doubts.Doubt, true
+	var x logfile.Expected // the start has compared the rest
+	return Verdict{x.Judge(logfile.Found{Start: l.start, Intact: l.end, End: l.end, Holes: len(l.damage) > 0}), l.path}
 }
 
-// InDoubt tells whether any log has a Doubt.
+// InDoubt tells whether any log is Short or Foreign.
 func (m *Manager) InDoubt() bool {
-	return slices.ContainsFunc(m.list(nil), func(l *Log) bool { _, found := l.DoubtfulEnd(); return found })
+	return slices.ContainsFunc(m.list(nil), func(l *Log) bool { return l.verdict().Incomplete() })
 }
 
-// findDoubt notes a doubt if the end of the recovered log is missing or damaged, or if an earlier
-// start has found that. It must run before the recovery changes anything that shows the damage.
-func (r *recovery) findDoubt() error {
+// judge durably notes the verdict on the scanned log. It must run before the recovery changes anything
+// that shows the damage.
+func (r *recovery) judge() error {
 	l := r.log
 	if !l.keepsDamage() {
 		return nil
@@ -56,19 +66,23 @@ func (r *recovery) findDoubt() error {
 	if err := r.readDoubts(); err != nil {
 		return err
 	}
-	found := Doubt{Intact: l.end}
+	found := logfile.Found{
+		Folder: r.folder, Start: l.start, Intact: l.end, End: l.end, Holes: len(l.damage) > 0, EarlierEpoch: r.earlierEpoch, Nameless: r.nameless,
+	}
+	var last Damage
 	for _, d := range slices.Backward(l.damage) {
 		if d.To >= found.Intact && d.From < found.Intact {
-			found = Doubt{File: d.File, Reason: d.Reason, Intact: d.From}
+			found.Intact, last = d.From, d
 		}
 	}
-	if l.end < r.known { // missEnd could not tell whether the folder or the recovery point is wrong
-		found.File, found.Reason = l.path, endsEarly(l.end, r.known)
-	}
-	if found.File == "" || max(l.end, r.known) <= l.start { // no record above the log start is missing
+	v := Verdict{r.expected.Judge(found), l.path}
+	if !v.Incomplete() {
 		return nil
 	}
-	return l.raiseDoubt(found)
+	if v.Condition == logfile.Short && last.File != "" {
+		v.File, v.Reason = last.File, last.Reason
+	}
+	return l.raiseDoubt(v)
 }
 
 // readDoubts finds the markers of earlier starts. An earlier release or Kafka leaves them in place, so
@@ -90,7 +104,7 @@ func (r *recovery) readDoubts() error {
 			l.names++
 			continue
 		}
-		l.addDoubt(Doubt{File: l.path, Reason: "an earlier start found its end missing or damaged", Intact: intact}, name)
+		l.addDoubt(l.short("an earlier start found its end missing or damaged", intact), name)
 	}
 	return nil
 }
@@ -113,11 +127,19 @@ func (l *Log) wholeFrom(offset int64) bool {
 	return offset == l.end
 }
 
+func (l *Log) short(reason string, intact int64) Verdict {
+	return Verdict{logfile.Verdict{Condition: logfile.Short, Reason: reason, Intact: intact}, l.path}
+}
+
+// isForeign is true from a start that has found other batches than the log had until a truncation. The
+// caller holds mu.
+func (l *Log) isForeign() bool { return l.doubts != nil && l.doubts.Condition == logfile.Foreign }
+
 // addDoubt merges a doubt with the known one. The caller holds mu or owns the log.
-func (l *Log) addDoubt(d Doubt, marker string) {
+func (l *Log) addDoubt(d Verdict, marker string) {
 	var markers []string
 	if old := l.doubts; old != nil {
-		d.Intact, markers = min(d.Intact, old.Intact), old.markers
+		d.Condition, d.Intact, markers = max(d.Condition, old.Condition), min(d.Intact, old.Intact), old.markers
 	}
 	d.Intact = max(d.Intact, l.localStart())
 	l.doubts = &doubts{d, append(markers, marker)}
@@ -130,11 +152,11 @@ func (l *Log) RaiseDoubt(reason string) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	return l.raiseDoubt(Doubt{File: l.path, Reason: reason, Intact: l.end})
+	return l.raiseDoubt(l.short(reason, l.end))
 }
 
 // raiseDoubt notes the doubt in memory even if it returns an error. The caller holds write or owns the log.
-func (l *Log) raiseDoubt(d Doubt) error {
+func (l *Log) raiseDoubt(d Verdict) error {
 	name := logfile.SegmentName(l.end, fmt.Sprintf(".%d%s", d.Intact, logfile.DoubtSuffix))
 	l.mu.Lock()
 	l.addDoubt(d, name)
@@ -167,42 +189,5 @@ func (l *Log) EndDoubt() error {
 	if err := l.env.fs.SyncDir(l.path); err != nil {
 		return l.dir.fail(err)
 	}
-	return nil
-}
-
-// BrokenBy returns the error for which the folder of a partition could not be opened, or nil.
-func (m *Manager) BrokenBy(topic string, partition int32) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.broken[logfile.PartitionKey{Topic: topic, Partition: partition}]
-}
-
-// SetAsideBroken renames the folder of a partition that could not be opened to …-stray. The partition
-// is SurelyMissing from then on, and Create accepts it.
-func (m *Manager) SetAsideBroken(tp TopicPartition) error {
-	key := logfile.PartitionKey{Topic: tp.Topic, Partition: tp.Partition}
-	for _, d := range m.dirs {
-		if _, err := m.env.fs.Stat(d.partitionPath(key)); err != nil || d.failed() != nil {
-			continue
-		}
-		m.mu.Lock()
-		d.missing[key] = SurelyMissing
-		m.mu.Unlock()
-		if err := d.writeMissing(); err != nil {
-			return err
-		}
-		path := d.retiredPath(tp, logfile.StrayDirSuffix)
-		if err := m.env.fs.Rename(d.partitionPath(key), path); err != nil {
-			return d.writeFailed(err)
-		}
-		d.noteStray(path)
-		m.env.repaired(d.partitionPath(key), fmt.Sprintf("it cannot be opened, and was renamed to %s: %v", path, m.BrokenBy(tp.Topic, tp.Partition)))
-		if err := m.env.fs.SyncDir(d.path); err != nil {
-			return d.fail(err)
-		}
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	delete(m.broken, key)
 	return nil
 }

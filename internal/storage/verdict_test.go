@@ -19,8 +19,8 @@ func (o *oneLog) restartWithDoubt(clean bool, intact int64) {
 	if err := o.up(); err != nil {
 		o.t.Fatal(err)
 	}
-	if d, found := o.DoubtfulEnd(); found != (intact >= 0) || found && d.Intact != intact {
-		o.t.Fatalf("the doubt is %+v, %t; want the intact end %d", d, found, intact)
+	if v := o.m.Verdict(o.TP()); v.Incomplete() != (intact >= 0) || v.Incomplete() && v.Intact != intact {
+		o.t.Fatalf("the verdict is %+v; want the intact end %d", v, intact)
 	}
 }
 

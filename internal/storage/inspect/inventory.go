@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -12,21 +11,12 @@ import (
 	"ottla/internal/vfs"
 )
 
-// readInventory reads the inventory of a log dir, and reports the small files that contradict it.
-func (v *verifier) readInventory(dir string) error {
-	mark, err := logfile.ReadInventoryMark(v.FS, cmp.Or(v.MetadataDir, dir))
-	if err != nil {
+// inventory reports the small files that contradict the inventory of a log dir.
+func (v *verifier) inventory(dir string) error {
+	if err := v.compareWithOtherDirs(dir); err != nil {
 		return err
 	}
-	stored, err := logfile.ReadInventory(v.FS, dir, mark)
-	if err != nil {
-		return err
-	}
-	v.inventory = stored.Inventory
-	if err := v.compareWithOtherDirs(dir, stored, mark); err != nil {
-		return err
-	}
-	for _, name := range stored.Damaged {
+	for _, name := range v.own.stored.Damaged {
 		why := "it does not have the checksum that the inventory has for it"
 		if slices.Contains(logfile.InventoryFiles[:], name) {
 			why = "it is damaged, or older than the other copy of the inventory"
@@ -35,22 +25,29 @@ func (v *verifier) readInventory(dir string) error {
 			return err
 		}
 	}
-	_, err = logfile.ReadOffsets(v.FS, filepath.Join(dir, logfile.FlushedFile))
+	_, err := logfile.ReadOffsets(v.FS, filepath.Join(dir, logfile.FlushedFile))
 	return v.unreadable(filepath.Join(dir, logfile.FlushedFile), err)
 }
 
-func (v *verifier) compareWithOtherDirs(dir string, stored logfile.StoredInventory, mark logfile.InventoryMark) error {
-	if !stored.Valid || len(v.OtherDirs) == 0 {
+func (v *verifier) compareWithOtherDirs(dir string) error {
+	if !v.own.stored.Valid || len(v.others) == 0 {
 		return nil
 	}
 	meta, _ := logfile.ReadMetaProperties(v.FS, dir) // identity reports the error
-	for _, name := range v.OtherDirs {
-		other, _ := logfile.ReadInventory(v.FS, name, mark) // the check of that dir reports the error
-		if stored.Sequence < other.Dirs[logfile.FormatID(meta.DirectoryID)] {
-			return v.reportFile(dir, "it is an older copy, as the inventory of "+name+" shows")
+	for _, other := range v.others {
+		if v.own.stored.Sequence < other.stored.Dirs[logfile.FormatID(meta.DirectoryID)] {
+			return v.reportFile(dir, "it is an older copy, as the inventory of "+other.path+" shows")
 		}
 	}
 	return nil
+}
+
+func (v *verifier) reportMissing(name string, offset int64, message string) error {
+	return v.report(Problem{File: name, Invariant: "P12", Segment: -1, Offset: offset, Pos: -1, Message: message})
+}
+
+func offsetsMissing(from, to int64) string {
+	return fmt.Sprintf("the offsets from %d to %d are missing", from, to-1)
 }
 
 func (v *verifier) reportFile(name, message string) error {
@@ -59,7 +56,7 @@ func (v *verifier) reportFile(name, message string) error {
 
 // recordedTopicID compares partition.metadata with the inventory.
 func (p *partitionCheck) recordedTopicID() error {
-	e, name := p.recorded, filepath.Join(p.path, logfile.PartitionMetadataFile)
+	e, name := p.expected.Entry, filepath.Join(p.path, logfile.PartitionMetadataFile)
 	if e == nil || e.End == 0 || e.TopicID == [16]byte{} {
 		return nil
 	}
@@ -73,30 +70,23 @@ func (p *partitionCheck) recordedTopicID() error {
 	return nil
 }
 
-// compareRecorded compares the offsets and the leader epochs of a log with the inventory. localStart
+// compareRecorded compares the start, the gaps and the leader epochs of a log with the inventory. localStart
 // is that of the evicted records, or 0.
 func (p *partitionCheck) compareRecorded(localStart int64) error {
-	e := p.recorded
+	e := p.expected.Entry
 	start, first, found := max(e.Start, localStart), p.end, p.epochs.Entries
 	if len(p.folder.Bases) > 0 {
 		first = p.folder.Bases[0]
 	}
-	missing := []logfile.Span{{From: start, To: first}, {From: max(start, p.end), To: e.End}}
+	missing := []logfile.Span{{From: start, To: first}}
 	if e.GapsKnown || !p.compacted {
 		missing = slices.Concat(missing, p.gaps)
 	}
 	for _, gap := range missing {
 		if from := max(gap.From, start); !logfile.Covers(e.Gaps, from, gap.To) {
-			err := p.report(Problem{File: p.path, Invariant: "P12", Segment: -1, Offset: from, Pos: -1,
-				Message: fmt.Sprintf("the offsets from %d to %d are missing", from, gap.To-1)})
-			if err != nil {
+			if err := p.reportMissing(p.path, from, offsetsMissing(from, gap.To)); err != nil {
 				return err
 			}
-		}
-	}
-	if e.Uncompacted(p.folder) {
-		if err := p.reportFile(p.path, "its segments are larger than compaction has left them"); err != nil {
-			return err
 		}
 	}
 	if !e.HasEpochs(found, start, p.clean) {
@@ -107,7 +97,7 @@ func (p *partitionCheck) compareRecorded(localStart int64) error {
 
 // belowRecoveryPoint tells whether the inventory shows that a segment was complete and in use before a crash.
 func (p *partitionCheck) belowRecoveryPoint(base int64) bool {
-	e, next := p.recorded, slices.Index(p.folder.Bases, base)+1
+	e, next := p.expected.Entry, slices.Index(p.folder.Bases, base)+1
 	for name := range p.folder.Sizes {
 		if strings.HasSuffix(name, logfile.SwapSuffix) {
 			return false // the start has yet to finish a compaction
@@ -124,7 +114,7 @@ func (p *partitionCheck) evicted() bool {
 // afterCompaction tells whether a segment of a compacted log is as it was written, and has the state of
 // its producers in a snapshot.
 func (c *segmentCheck) afterCompaction() bool {
-	return c.partitionCheck.clean && c.recorded != nil && c.base >= c.recorded.Cleaned && slices.Contains(c.folder.Snapshots, c.base)
+	return c.partitionCheck.clean && c.expected.Entry != nil && c.base >= c.expected.Entry.Cleaned && slices.Contains(c.folder.Snapshots, c.base)
 }
 
 // removals verifies .ottla_removals, if it exists.

@@ -23,13 +23,13 @@ func (v *verifier) journal(dir string, only *logfile.PartitionKey) error {
 	for _, name := range state.Kept {
 		const message = "a start has kept this journal, because partitions may lack its records. " +
 			"Print them with `ottla storage dump --print-data-log`, then move the file out of the log dir"
-		if err := v.reportJournal(name, message); err != nil {
+		if err := v.reportMissing(name, -1, message); err != nil {
 			return err
 		}
 	}
 	name := filepath.Join(dir, logfile.JournalFile)
 	if state.Missing() {
-		return v.reportJournal(name, logfile.ErrJournalMissing.Error())
+		return v.reportMissing(name, -1, logfile.ErrJournalMissing.Error())
 	}
 	entries, err := logfile.ReadJournal(v.FS, name)
 	if vfs.IgnoreNotExist(err) != nil {
@@ -41,40 +41,8 @@ func (v *verifier) journal(dir string, only *logfile.PartitionKey) error {
 	if err != nil || n == 0 {
 		return err
 	}
-	return v.reportJournal(name, fmt.Sprintf(
+	return v.reportMissing(name, -1, fmt.Sprintf(
 		"it has records that the segments of %d partitions lack; start and stop Ottla before Kafka or an older release opens the dir", n))
-}
-
-// flushed reports the logs whose last flushed records are neither in their segments nor in the journal.
-func (v *verifier) flushed(dir string, logs map[logfile.PartitionKey]extent) error {
-	if v.clean {
-		return nil
-	}
-	// Like a recovery, this ignores files that a crash has torn.
-	points, _ := logfile.ReadOffsets(v.FS, filepath.Join(dir, logfile.RecoveryPointsFile))
-	read := func(name string) map[logfile.PartitionKey]int64 {
-		if offsets, err := logfile.ReadOffsets(v.FS, filepath.Join(dir, name)); err == nil && offsets[logfile.PointsKey] == logfile.HashPoints(points) {
-			return offsets
-		}
-		return nil
-	}
-	durable, recent := read(logfile.FlushedFile), read(logfile.RecentFlushedFile)
-	for key, log := range logs {
-		if batches := v.journaled[key]; len(batches) > 0 {
-			log.end = max(log.end, batches[len(batches)-1].LastOffset()+1)
-		}
-		if flushed := max(durable[key], recent[key]); log.end < flushed {
-			message := fmt.Sprintf("the offsets from %d to %d were flushed, but neither the segments nor the journal have them", log.end, flushed-1)
-			if err := v.reportJournal(filepath.Join(dir, logfile.PartitionDirName(key.Topic, key.Partition)), message); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (v *verifier) reportJournal(name, message string) error {
-	return v.report(Problem{File: name, Invariant: "P12", Segment: -1, Offset: -1, Pos: -1, Message: message})
 }
 
 // lackingPartitions counts the partitions that lack a batch of the journal. A roll syncs its

@@ -2,10 +2,12 @@ package inspect
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math"
 	"path/filepath"
 	"slices"
@@ -55,7 +57,7 @@ type VerifyOptions struct {
 	// MetadataDir is the node's metadata.log.dir, if that is not the dir to verify. It tells whether
 	// the inventory is valid.
 	MetadataDir string
-	// OtherDirs are the node's other log dirs, whose inventories show whether this one is an older copy.
+	// OtherDirs are the node's other log dirs, which show whether this one is an older copy, or a folder was moved.
 	OtherDirs []string
 	// Limit is the number of problems after which Verify stops. 0 means 1,000.
 	Limit int
@@ -107,8 +109,9 @@ type verifier struct {
 	problems []Problem
 	// clean is set if the dir was stopped cleanly.
 	clean bool
-	// inventory is empty unless the dir has a valid one.
-	inventory logfile.Inventory
+	// own is the log dir. It is zero for a partition's folder outside one.
+	own    logDir
+	others []logDir
 	// journaled are the batches of its journal.
 	journaled map[logfile.PartitionKey][]logfile.JournalBatch
 }
@@ -132,7 +135,10 @@ func (v *verifier) dir(path string) error {
 	if err := v.identity(path); err != nil {
 		return err
 	}
-	if err := v.readInventory(path); err != nil {
+	if err := v.readDirs(path); err != nil {
+		return err
+	}
+	if err := v.inventory(path); err != nil {
 		return err
 	}
 	if err := v.journal(path, nil); err != nil {
@@ -157,27 +163,25 @@ func (v *verifier) dir(path string) error {
 			logs[logfile.PartitionKey{Topic: topic, Partition: partition}] = found
 		}
 	}
-	if err := v.flushed(path, logs); err != nil {
+	if err := v.absent(); err != nil {
 		return err
 	}
 	return v.checkpoints(path, logs)
 }
 
-// alone verifies a single partition folder. It also checks that the journal and the flushed offsets of
-// the log dir around it show no further records.
+// alone verifies a single partition folder. It also compares the folder with the journal and the evidence
+// of the log dir around it.
 func (v *verifier) alone(path string, key logfile.PartitionKey) error {
-	found, err := v.partition(path, false)
-	if err != nil || key.Topic == logfile.MetadataTopic {
-		return err
-	}
 	dir := filepath.Join(path, "..")
-	if _, err := v.FS.Stat(filepath.Join(dir, logfile.MetaPropertiesFile)); err != nil {
-		return vfs.IgnoreNotExist(err)
+	_, err := v.FS.Stat(filepath.Join(dir, logfile.MetaPropertiesFile))
+	if err == nil && key.Topic != logfile.MetadataTopic {
+		err = cmp.Or(v.readDirs(dir), v.journal(dir, &key))
 	}
-	if err := v.journal(dir, &key); err != nil {
+	if vfs.IgnoreNotExist(err) != nil {
 		return err
 	}
-	return v.flushed(dir, map[logfile.PartitionKey]extent{key: found})
+	_, err = v.partition(path, false)
+	return err
 }
 
 // identity verifies meta.properties and the marker of a clean stop, whose
@@ -211,11 +215,11 @@ func (v *verifier) identity(path string) error {
 	return nil
 }
 
-// extent is a log's offset range and the start offset of its first leader epoch, or -1
-// if it has none. In a compacted log that epoch may begin after the log start, because
+// extent is a log's end, its expected recovery point, and the start offset of its first leader epoch,
+// or -1 if it has none. In a compacted log that epoch may begin after the log start, because
 // the batches in between were removed.
 type extent struct {
-	first, end, epochStart int64
+	end, epochStart, point int64
 	compacted              bool
 }
 
@@ -264,19 +268,14 @@ func (v *verifier) checkpoints(path string, logs map[logfile.PartitionKey]extent
 		if !v.clean {
 			continue // a crash may leave them behind or ahead
 		}
-		if offsets == nil {
-			offsets = make(map[logfile.PartitionKey]int64)
-		}
-		for key := range logs {
-			if c.name == logfile.RecoveryPointsFile {
-				offsets[key] += 0 // a missing line means 0
+		for _, key := range slices.SortedFunc(maps.Keys(logs), logfile.PartitionKey.Compare) {
+			offset, listed := offsets[key]
+			if !listed && c.name == logfile.RecoveryPointsFile {
+				offset, listed = logs[key].point, true // 0, or that of the dir from which it was moved
 			}
-		}
-		for key, offset := range offsets {
-			log, ok := logs[key]
-			why := "there is no folder of that partition"
-			if ok {
-				why = log.checkOffset(c.name, c.what, offset)
+			var why string
+			if listed {
+				why = logs[key].checkOffset(c.name, c.what, offset)
 			}
 			if why == "" {
 				continue
@@ -309,12 +308,12 @@ func (e extent) checkOffset(checkpoint, what string, offset int64) string {
 // the result with the other files.
 type partitionCheck struct {
 	*verifier
-	path   string
-	clean  bool // closed cleanly
-	epochs logfile.EpochCache
-	folder logfile.Folder
-	// recorded is the entry in the inventory, or nil.
-	recorded *logfile.LogEntry
+	path     string
+	clean    bool // closed cleanly
+	epochs   logfile.EpochCache
+	folder   logfile.Folder
+	key      logfile.PartitionKey
+	expected logfile.Expected
 
 	end       int64
 	epoch     int32
@@ -351,12 +350,16 @@ func (v *verifier) partition(path string, clean bool) (extent, error) {
 	p := &partitionCheck{verifier: v, path: path, clean: clean, folder: f, epoch: logfile.NoEpoch, left: make(map[int64]bool)}
 	p.producers.Reset()
 	topic, partition, _ := logfile.ParsePartitionDir(filepath.Base(path))
-	p.recorded = v.inventory.Entry(logfile.PartitionKey{Topic: topic, Partition: partition})
+	p.key = logfile.PartitionKey{Topic: topic, Partition: partition}
+	if p.expected, err = v.expect(path, p.key); err != nil {
+		return extent{}, err
+	}
 	if err := errors.Join(v.topicID(path), p.recordedTopicID(), v.removals(path)); err != nil {
 		return extent{}, err
 	}
 	if len(f.Bases) == 0 {
-		return extent{epochStart: -1}, p.missing()
+		p.end, _ = p.expected.LogStart(f, nil)
+		return extent{end: p.end, epochStart: -1, point: p.expected.Point}, p.missing()
 	}
 	if err := p.readEpochs(); err != nil {
 		return extent{}, err
@@ -370,7 +373,7 @@ func (v *verifier) partition(path string, clean bool) (extent, error) {
 	if err := p.missing(); err != nil {
 		return extent{}, err
 	}
-	reach := extent{first: f.Bases[0], end: p.end, epochStart: -1, compacted: p.compacted}
+	reach := extent{end: p.end, point: p.expected.Point, epochStart: -1, compacted: p.compacted}
 	if list := p.epochs.Entries; len(list) > 0 {
 		reach.epochStart = list[0].Start
 		if last := list[len(list)-1]; clean && last.Start > p.end {
@@ -384,14 +387,17 @@ func (v *verifier) partition(path string, clean bool) (extent, error) {
 	return reach, p.snapshot(p.end)
 }
 
-// missing reports segments that are not there: between others, or, after a clean stop, before the first
+// missing reports records that are not there: at the end, in segments between others, or, after a clean stop, before the first
 // one. Without the inventory it skips a compacted log, in which Kafka leaves gaps.
 func (p *partitionCheck) missing() error {
 	evicted, err := logfile.ReadEvicted(p.FS, p.path)
 	if err != nil {
 		return p.unreadable(filepath.Join(p.path, logfile.TierFile), err)
 	}
-	if p.recorded != nil {
+	if err := p.judge(); err != nil {
+		return err
+	}
+	if p.expected.Entry != nil {
 		return p.compareRecorded(evicted.LocalStart)
 	}
 	if p.compacted || len(p.folder.Bases) == 0 {

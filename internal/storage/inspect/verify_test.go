@@ -77,7 +77,6 @@ func TestVerifyFindsDamage(t *testing.T) {
 		{"a recovery point beyond the end", logfile.RecoveryPointsFile, func([]byte) []byte { return []byte("0\n2\nt 0 1000\nu 3 144\n") }, "P1"},
 		{"a recovery point that is not the end", logfile.RecoveryPointsFile, func([]byte) []byte { return []byte("0\n2\nt 0 3\nu 3 144\n") }, "P1"},
 		{"a start where no epoch begins", logfile.StartOffsetsFile, func([]byte) []byte { return []byte("0\n1\nt 0 3\n") }, "P1"},
-		{"a partition that is not there", logfile.HighWatermarksFile, func([]byte) []byte { return []byte("0\n2\nt 0 3\nu 0 0\n") }, "P1"},
 		{"a clean stop's marker that is none", logfile.CleanShutdownFile, func(b []byte) []byte { return b[:4] }, ""},
 		{"a topic id that is none", "t-0/" + logfile.PartitionMetadataFile, func(b []byte) []byte { b[9] = '7'; return b }, ""},
 		{"a start beyond the end", logfile.StartOffsetsFile, func([]byte) []byte { return []byte("0\n1\nt 0 1000\n") }, "P1"},

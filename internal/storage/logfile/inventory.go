@@ -133,6 +133,8 @@ type StoredInventory struct {
 	Inventory
 	// Valid is false if there is no inventory, or if another program has opened the logs since it was written.
 	Valid bool
+	// outdated has the entries of an inventory that is not valid.
+	outdated map[PartitionKey][]byte
 	// Size is the size of both copies if they are equal and complete, and otherwise 0.
 	Size int64
 	// Sums has the checksums that the SummedFiles have now.
@@ -162,14 +164,28 @@ func ReadInventory(fsys vfs.FS, dir string, mark InventoryMark) (s StoredInvento
 			s.Damaged = append(s.Damaged, name)
 		}
 	}
-	// Without a metadata folder, only the files themselves can show that another program was here.
-	s.Valid = s.ID != 0 && (mark.Folder && mark.ID == s.ID || !mark.Folder && len(s.Damaged) == 0)
+	// Every program that opens the logs removes the mark, and replaces the marker of a clean stop by one with
+	// a newer broker epoch. Without a metadata folder, only the other files can show that it was here.
+	stop := s.Sums[CleanShutdownFile]
+	sameStop := stop != NoFile && stop == s.Files[CleanShutdownFile].New
+	s.Valid = s.ID != 0 && (mark.ID == s.ID || sameStop || !mark.Folder && len(s.Damaged) == 0)
 	if !s.Valid {
+		s.outdated = s.Logs
 		s.Dirs, s.Files, s.Logs, s.Size, s.Damaged = nil, nil, nil, 0, nil
 	} else if lagging != "" {
 		s.Damaged = append(s.Damaged, lagging)
 	}
 	return s, nil
+}
+
+// Evidence returns what the inventory shows. The caller adds the checkpoints and the folders.
+func (s *StoredInventory) Evidence() *Evidence {
+	v := &Evidence{Inventory: Inventory{Logs: s.outdated}, Valid: s.Valid}
+	if s.Valid {
+		v.Inventory.Logs = maps.Clone(s.Logs)
+	}
+	v.Clean = s.Sums[CleanShutdownFile] != NoFile && !slices.Contains(s.Damaged, CleanShutdownFile) && !slices.Contains(s.Damaged, RecoveryPointsFile)
+	return v
 }
 
 // readCopies sets Inventory and Size. It names the other copy if that lacks more than the last change.

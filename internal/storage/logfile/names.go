@@ -18,7 +18,7 @@ const (
 	CleanedSuffix     = ".cleaned"  // unfinished compaction: removed at open
 	SwapSuffix        = ".swap"     // finished compaction: renamed at open
 	CutSuffix         = ".cut"      // bytes that recovery removed from a log, see recovery.cutTail
-	DoubtSuffix       = ".doubt"    // empty; while the log may lack its end, see storage.Doubt
+	DoubtSuffix       = ".doubt"    // empty; while the log may lack its end, see storage.Verdict
 )
 
 // The other files of a partition.

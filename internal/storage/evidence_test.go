@@ -1,0 +1,171 @@
+package storage
+
+import (
+	"bytes"
+	"errors"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"ottla/internal/record"
+	"ottla/internal/storage/inspect"
+	"ottla/internal/storage/logfile"
+	"ottla/internal/vfs"
+)
+
+func (u *usedDir) problems(dir string) []inspect.Problem {
+	return must(inspect.Verify(dir, inspect.VerifyOptions{FS: u.mem, Codecs: u.o.Codecs, MetadataDir: "/data", OtherDirs: u.o.Dirs}))(u.t)
+}
+
+// loseMark removes the mark of the inventory from a stopped node.
+func (u *usedDir) loseMark(withFolder bool) {
+	mark := logfile.InventoryMarkPath("/data", testMark.ID)
+	if u.o.InventoryMark = (logfile.InventoryMark{Folder: !withFolder}); withFolder {
+		mark = filepath.Dir(mark)
+	}
+	u.check(u.mem.RemoveAll(mark))
+}
+
+func TestFolderThatIsMovedByHandIsWhole(t *testing.T) {
+	for _, row := range []struct{ newDir, clean bool }{{false, true}, {true, true}, {false, false}, {true, false}} {
+		u := newUsedDir(t, false)
+		want := must(u.view())(t)
+		u.o.Dirs, u.o.Seed = append(u.o.Dirs, "/other"), 1 // the same seed would give both dirs one id
+		if !row.newDir {
+			u.down(true)
+			u.check(u.up())
+		}
+		u.down(row.clean)
+		u.check(errors.Join(u.mem.MkdirAll("/other", 0o755), u.mem.Rename(folderPath, "/other/t-0")))
+		if problems := u.problems("/data"); len(problems) > 0 {
+			t.Errorf("%+v: Verify finds %v", row, problems)
+		}
+		for range 2 {
+			u.check(u.up())
+			if got, err := u.view(); err != nil || got != want || len(u.repaired) > 0 || u.m.Verdict(u.TP()).Condition != logfile.Whole {
+				t.Fatalf("%+v: the repairs are %v, the verdict is %+v, and the log is\n%s%v", row, u.repaired, u.m.Verdict(u.TP()), got, err)
+			}
+			u.down(false)
+		}
+	}
+}
+
+func TestMissingFolderIsAbsentUntilItReturns(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		u := newUsedDir(t, false)
+		want, tp := must(u.view())(t), u.TP()
+		other := TopicPartition{Topic: tp.Topic, TopicID: [16]byte{9, 9}}
+		u.down(clean)
+		u.check(u.mem.Rename(folderPath, "/away"))
+		for range 2 {
+			if problems := u.problems("/data"); len(problems) != 1 || problems[0].File != folderPath {
+				t.Errorf("clean stop %t: Verify finds %v", clean, problems)
+			}
+			m := openManager(t, u.o)
+			if m.Verdict(tp).Condition != logfile.Absent || m.Verdict(other).Incomplete() {
+				t.Errorf("clean stop %t: the verdict is %+v, and for a new topic of that name %+v", clean, m.Verdict(tp), m.Verdict(other))
+			}
+			u.check(m.Close(1))
+		}
+		u.check(errors.Join(u.mem.Rename("/away", folderPath), u.up()))
+		if got, err := u.view(); err != nil || got != want || u.m.Verdict(tp).Condition != logfile.Whole {
+			t.Errorf("clean stop %t: the verdict is %+v, and the log is\n%s%v", clean, u.m.Verdict(tp), got, err)
+		}
+	}
+}
+
+func TestDeletedLogIsNotAbsentAfterACrash(t *testing.T) {
+	for _, removed := range []bool{false, true} {
+		u := newUsedDir(t, false)
+		tp := u.TP()
+		u.check(u.m.Delete(tp.Topic, tp.Partition))
+		if removed {
+			u.m.dirs[0].emptyTrash(farFuture)
+		}
+		u.down(false)
+		if v := openManager(t, u.o).Verdict(tp); v.Incomplete() {
+			t.Errorf("its files are removed: %t; the verdict is %+v", removed, v)
+		}
+	}
+}
+
+// The log starts at 3. One disk loses the mark, and has a second fault that would raise the start.
+func TestLostMarkRaisesNoStart(t *testing.T) {
+	starts := "/data/" + logfile.StartOffsetsFile
+	for fault, harm := range map[string]func(*usedDir) error{
+		"a wrong checkpoint": func(u *usedDir) error {
+			return writeFile(u.mem, starts, bytes.Replace(must(vfs.ReadFile(u.mem, starts))(t), []byte(" 3\n"), []byte(" 7\n"), 1))
+		},
+		"a lost first segment": func(u *usedDir) error {
+			return u.mem.Remove(filepath.Join(folderPath, logfile.SegmentName(0, logfile.LogSuffix)))
+		},
+	} {
+		for _, row := range []struct{ withFolder, clean bool }{{false, true}, {true, true}, {false, false}, {true, false}} {
+			u := newUsedDir(t, false)
+			u.down(row.clean)
+			u.loseMark(row.withFolder)
+			u.check(harm(u))
+			for round := range 2 {
+				u.check(u.up())
+				if u.StartOffset() != 3 || len(u.repaired)+len(u.Damaged()) == 0 {
+					t.Errorf("%s, %+v, start %d: the log starts at %d, with the repairs %v", fault, row, round, u.StartOffset(), u.repaired)
+				}
+				u.o.InventoryMark = logfile.InventoryMark{Folder: true, ID: u.m.inventoryID}
+				u.down(false)
+			}
+		}
+	}
+}
+
+func TestLogWithoutItsEmptySegmentKeepsItsOffsets(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		u := newUsedDir(t, false)
+		u.roll()
+		u.check(u.IncrementStartOffset(50))
+		u.checkpoint()
+		must(u.m.CheckRetention())(t)
+		u.checkpoint()
+		u.down(clean)
+		u.loseMark(false)
+		u.check(errors.Join(u.mem.Remove(filepath.Join(folderPath, logfile.SegmentName(50, logfile.LogSuffix))), u.up()))
+		if v := u.m.Verdict(u.TP()); u.StartOffset() != 50 || u.EndOffset() != 50 || v.Condition != logfile.Whole {
+			t.Errorf("clean stop %t: the log reaches from %d to %d, and the verdict is %+v", clean, u.StartOffset(), u.EndOffset(), v)
+		}
+	}
+}
+
+func TestLongerSegmentOfAnotherLogIsForeign(t *testing.T) {
+	name := logfile.SegmentName(0, logfile.LogSuffix)
+	logWith := func(value string, records int) *cleanTest {
+		c := newCleanTest(t, func(o *Options) { o.InventoryMark, o.Default.Compact = testMark, false })
+		for range records {
+			c.put(record.BuilderOptions{}, kv("key", value))
+		}
+		c.down(true)
+		return c
+	}
+	orders, payroll := logWith("order", 5), logWith("salary", 8)
+	orders.edit(name, func([]byte) []byte { return must(vfs.ReadFile(payroll.mem, filepath.Join(folderPath, name)))(t) })
+	orders.check(orders.up())
+	for range 2 {
+		if v := orders.m.Verdict(orders.TP()); v.Condition != logfile.Foreign || v.Intact != 0 {
+			t.Errorf("the verdict is %+v", v)
+		}
+		orders.down(false)
+		orders.check(orders.up())
+	}
+}
+
+func TestStartKeepsAWholeBatchThatItCuts(t *testing.T) {
+	c := newCleanTest(t, nil)
+	c.put(record.BuilderOptions{}, kv("key", "perhaps acknowledged"))
+	c.down(false)
+	c.edit(logfile.SegmentName(0, logfile.LogSuffix), func(b []byte) []byte { b[len(b)-1] ^= 1; return b })
+	c.check(c.up())
+	files := names(t, c.mem, folderPath)
+	i := slices.IndexFunc(files, func(name string) bool { return strings.HasSuffix(name, logfile.CutSuffix) })
+	if c.EndOffset() != 0 || i < 0 || !bytes.Contains(must(vfs.ReadFile(c.mem, filepath.Join(folderPath, files[i])))(t), []byte("acknowledged")) {
+		t.Errorf("the log ends at %d, and has the files %v", c.EndOffset(), files)
+	}
+}
