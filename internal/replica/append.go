@@ -120,7 +120,7 @@ func (p *Partition) beginAppend(wanted int32, acks int16, by writer) (epoch int3
 	switch {
 	case p.waitsForTier():
 		return 0, errRecovering
-	case p.inherits && by != byProducer, p.rewinding && (by == byProducer || by == byTransaction):
+	case p.role.is(inheriting) && by != byProducer, p.role.is(rewinding) && (by == byProducer || by == byTransaction):
 		return 0, errRewinding
 	case (by == byRestore) != p.state.config.Restoring:
 		return 0, errRestoring

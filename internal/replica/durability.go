@@ -13,7 +13,7 @@ func (p *Partition) setDurability(c *config.Topic) {
 		return
 	}
 	// The unflushed records count now, because no flush may follow.
-	if p.leading {
+	if p.role.is(leading) {
 		p.counting = max(p.counting, p.Log().EndOffset())
 	} else if p.follower != nil {
 		xsync.Signal(p.follower.flushed)

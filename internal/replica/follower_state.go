@@ -116,7 +116,7 @@ func (p *Partition) fetcher(from Member, leaderEpoch int32) (*followerState, err
 	}
 	r := p.stateOf(from.ID)
 	switch {
-	case !p.leading || leaderEpoch == NoEpoch:
+	case !p.role.is(leading) || leaderEpoch == NoEpoch:
 		return nil, p.notLeader()
 	case r == nil:
 		return nil, fmt.Errorf("%w: node %d is no follower of %s-%d", ErrUnknownLeaderEpoch, from.ID, p.tp.Topic, p.tp.Partition)
@@ -154,7 +154,7 @@ func (p *Partition) ReplicaInRack(rack string, offset int64) int32 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	best, end := int32(-1), offset-1
-	if !p.leading || inRack(p.node) {
+	if !p.role.is(leading) || inRack(p.node) {
 		return best
 	}
 	for i := range p.followers {

@@ -52,7 +52,7 @@ func (p *Partition) followSelection(h *Hook, selected bool) *Leadership {
 	case i >= 0 && !selected:
 		p.leaderships[i].end()
 		p.leaderships = slices.Delete(p.leaderships, i, i+1)
-	case i < 0 && selected && p.leading:
+	case i < 0 && selected && p.role.is(leading):
 		l := &Leadership{Partition: p, Epoch: p.state.leaderEpoch, hook: h}
 		l.Context, l.end = context.WithCancel(h.Context)
 		p.leaderships = append(p.leaderships, l)
@@ -66,5 +66,5 @@ func (p *Partition) endRole() {
 	for _, l := range p.leaderships {
 		l.end()
 	}
-	p.leading, p.follower, p.leaderships = false, nil, nil
+	p.role, p.follower, p.leaderships = 0, nil, nil
 }

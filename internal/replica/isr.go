@@ -135,7 +135,7 @@ func (p *Partition) isrChanged() {
 		failed = p.acks.takeAll()
 	}
 	p.expand()
-	if p.leading && p.options.image().MayLackMarkers(p.state.source) {
+	if p.role.is(leading) && p.options.image().MayLackMarkers(p.state.source) {
 		p.endIdleRecovery() // transactions cannot commit until the recovery has ended
 	}
 	p.mu.Unlock()
@@ -178,7 +178,7 @@ func (p *Partition) eligible(r *followerState) bool {
 // start, which would serve deleted records after a failover. During a rewind no follower joins, because
 // it could then be elected and skip the rewind. Called with mu held.
 func (p *Partition) expand() {
-	if !p.leading || p.rewinding || p.undecided || p.proposal != nil {
+	if !p.role.is(leading) || p.role.is(rewinding|undecided) || p.proposal != nil {
 		return
 	}
 	var add []Member
@@ -207,13 +207,13 @@ func (p *Partition) leaveIfFull(err error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.handedOver = p.handedOver && p.leading
+	p.handedOver = p.handedOver && p.role.is(leading)
 	if p.handedOver { // a follower may leave again, because its leader evidently has space
 		return
 	}
 	if p.proposal == nil && len(p.state.isr) > max(1, p.state.minISR()) && slices.Contains(p.state.isr, p.node) {
 		p.propose(nil, []int32{p.node})
-		p.handedOver, p.handedOverAt = p.leading, p.Log().EndOffset()
+		p.handedOver, p.handedOverAt = p.role.is(leading), p.Log().EndOffset()
 	}
 }
 
@@ -261,7 +261,7 @@ func (p *Partition) Check(now, lagMax time.Duration) (stalled time.Duration, rem
 	}
 	stalled = max(p.stalls.writes.observe(now, p.appending > 0, p.appended), p.stalls.flushes.observe(now, flushing, flushed))
 	p.allowHandOver(now, end)
-	if lagging := p.checkFollowers(now, lagMax, end); lagging != nil && p.leading && p.proposal == nil {
+	if lagging := p.checkFollowers(now, lagMax, end); lagging != nil && p.role.is(leading) && p.proposal == nil {
 		p.propose(nil, lagging)
 		removed = lagging
 	}

@@ -35,13 +35,13 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 		next.epochStart = p.Log().EndOffset()
 		p.Log().AssignEpoch(next.leaderEpoch, next.epochStart)
 	}
-	var r recovery
+	var duties role
 	var loss *Loss
 	if lead {
-		r, loss = p.planRecovery(old.source, m, c)
+		duties, loss = p.planRecovery(old.source, m, c)
 	}
 	p.mu.Lock()
-	p.followers, p.recovering, p.recovery, p.loss = nil, lead && c.Remote.Enable && p.mayLackRecords(m), r, loss
+	p.followers, p.loss = nil, loss
 	p.setState(next)
 	var late []*ackWait
 	if !lead {
@@ -50,7 +50,7 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 	switch {
 	case p.closed != nil:
 	case lead:
-		p.lead()
+		p.lead(duties.with(comparing, c.Remote.Enable && p.mayLackRecords(m)))
 	case next.leader != metadata.NoLeader:
 		p.follow()
 	}
@@ -65,8 +65,8 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 
 // lead admits appends. It sets counting from the log again, because a flush reported before a
 // truncation does not apply to the current log. Called with mu held.
-func (p *Partition) lead() {
-	p.leading = true
+func (p *Partition) lead(duties role) {
+	p.role = leading | duties
 	p.counting = p.Log().EndOffset()
 	if p.durable.Load() {
 		p.counting = p.Log().FlushedOffset()

@@ -68,7 +68,7 @@ func (p *Partition) AppendMirrored(leaderEpoch int32, batches []byte, records in
 func (p *Partition) AllEndAt(offset int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.leading && !slices.ContainsFunc(p.followers, func(r followerState) bool {
+	return p.role.is(leading) && !slices.ContainsFunc(p.followers, func(r followerState) bool {
 		return r.offset != offset && (r.inSync || r.proposed || slices.Contains(p.state.source.ELR, r.id))
 	})
 }

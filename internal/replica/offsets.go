@@ -195,7 +195,7 @@ func (p *Partition) LowWatermark() (int64, error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.leading { // the leadership has ended since the check, and the followers with it
+	if !p.role.is(leading) { // the leadership has ended since the check, and the followers with it
 		return -1, p.notLeader()
 	}
 	low := p.Log().SavedStartOffset()

@@ -55,16 +55,9 @@ type Partition struct {
 
 	mu    sync.Mutex
 	state *state
-	// leading is true while appends are admitted; false while the leadership
-	// changes.
-	leading bool
-	// leaderships has an element for each hook that selects the partition, while leading is true.
+	role  role
+	// leaderships has an element for each hook that selects the partition, while this node leads.
 	leaderships []*Leadership
-	// recovering is true while a new leader compares its log with the bucket; see EndRecovery.
-	recovering bool
-	// skipping is true during SkipTo.
-	skipping bool
-	recovery
 	// loss is nil unless this node leads, and may lack records.
 	loss *Loss
 	// emptied is true if the log began empty at this start, because its folder was missing. It never changes.
@@ -192,7 +185,7 @@ func (p *Partition) MinISR() int {
 func (p *Partition) UnderMinISR() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.leading && p.state.underMinISR()
+	return p.role.is(leading) && p.state.underMinISR()
 }
 
 // err returns the reason why the partition is not served, nil if it is served.
@@ -222,7 +215,7 @@ func (p *Partition) checkReplica(epoch int32) (*state, error) {
 	if p.closed != nil {
 		return nil, p.closed
 	}
-	if p.leading && p.waitsForTier() {
+	if p.waitsForTier() {
 		return nil, errRecovering
 	}
 	return p.state, p.checkEpoch(epoch)
@@ -236,7 +229,7 @@ func (p *Partition) checkLeading(epoch int32) error {
 	if err := p.checkEpoch(epoch); err != nil {
 		return err
 	}
-	if !p.leading {
+	if !p.role.is(leading) {
 		return p.notLeader()
 	}
 	return nil
@@ -280,7 +273,7 @@ func (p *Partition) advance() {
 // and of the replicas that are about to join it, -1 if the high watermark must
 // not move. Called with mu held.
 func (p *Partition) nextHighWatermark() int64 {
-	if !p.leading || p.state.underMinISR() {
+	if !p.role.is(leading) || p.state.underMinISR() {
 		return -1
 	}
 	next := p.counting

@@ -29,7 +29,7 @@ func (p *Partition) Progress(now time.Duration, note func(follower Fetcher, move
 		write = now - s.writes.since
 		stall = p.Log().Stalled(write)
 	}
-	if !p.leading {
+	if !p.role.is(leading) {
 		return write, stall
 	}
 	end := p.Log().EndOffset()

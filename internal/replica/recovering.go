@@ -22,21 +22,21 @@ func (p *Partition) mayLackRecords(m *metadata.Partition) bool {
 
 // waitsForTier tells whether the leader must still compare its log with the bucket. Called with mu
 // held.
-func (p *Partition) waitsForTier() bool { return p.recovering && p.state.config.Remote.Enable }
+func (p *Partition) waitsForTier() bool { return p.role.is(comparing) && p.state.config.Remote.Enable }
 
 // Recovering tells whether this node leads, and serves nobody before EndRecovery.
 func (p *Partition) Recovering() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.leading && p.waitsForTier()
+	return p.waitsForTier()
 }
 
 // EndRecovery lets the leader of an epoch serve.
 func (p *Partition) EndRecovery(leaderEpoch int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.state.leaderEpoch == leaderEpoch && !p.skipping {
-		p.recovering = false
+	if p.state.leaderEpoch == leaderEpoch && !p.role.is(skipping) {
+		p.role &^= comparing
 	}
 }
 
@@ -60,7 +60,8 @@ func (p *Partition) SkipTo(leaderEpoch int32, e storage.Evicted, further iter.Se
 	defer p.mu.Unlock()
 	next := *p.state
 	next.epochStart = log.EndOffset()
-	p.state, p.counting, p.skipping = &next, next.epochStart, false
+	p.state, p.counting = &next, next.epochStart
+	p.role &^= skipping
 	p.hw.Store(log.HighWatermark())
 	p.endWrite()
 	return err
@@ -90,7 +91,7 @@ func (p *Partition) beginSkip(leaderEpoch int32) error {
 	if p.appending > 0 || p.Log().EndOffset() != p.state.epochStart {
 		return ErrWritten
 	}
-	p.recovering, p.skipping = true, true
+	p.role |= comparing | skipping
 	p.beginWrite()
 	return nil
 }

@@ -15,32 +15,19 @@ var errRewinding = fmt.Errorf("%w: the new leader may lack records, and first ch
 // records. begin must not wait. UseRewind must be called before the first Apply.
 func (m *Manager) UseRewind(begin func(p *Partition, leaderEpoch int32)) { m.options.rewind = begin }
 
-// recovery lists what a leader that may lack records must still do after its election. It is zero for
-// an ordinary leader.
-type recovery struct {
-	// rewinding is true until the groups' offsets beyond the log end are set back; see EndRewind.
-	rewinding bool
-	// undecided is true until the transactions that may include the partition are settled; see Decided.
-	undecided bool
-	// inherits is true if transactions were open in the log at the election. Decided clears it.
-	inherits bool
-	// behind is true if the log may lack markers, or records of a coordinator that has already answered
-	// for them. EndRewind clears it.
-	behind bool
-}
-
 // planRecovery decides what a new leader must do first. It must rewind the groups if it may give new
 // records offsets that groups have already passed. A mirrored or restored topic needs no rewind,
 // because it gets the same records again. It is called without mu.
-func (p *Partition) planRecovery(was, m *metadata.Partition, c *config.Topic) (r recovery, loss *Loss) {
+func (p *Partition) planRecovery(was, m *metadata.Partition, c *config.Topic) (r role, loss *Loss) {
 	lost := m.Recovering || p.emptied && p.Log().EndOffset() == 0
 	if !lost || p.options.rewind == nil || c.Mirror != "" || c.Restoring {
 		return r, nil
 	}
-	r.behind = p.mayLackMarkers(was, m)
-	r.inherits = r.behind && len(p.OpenTransactions()) > 0
-	r.undecided = r.inherits || r.behind && p.mayBeInTransactions()
-	r.rewinding = !config.IsInternal(p.tp.Topic) && p.options.image().TopicByName(config.OffsetsTopic) != nil
+	if p.mayLackMarkers(was, m) {
+		open := len(p.OpenTransactions()) > 0
+		r = behind.with(inheriting, open).with(undecided, open || p.mayBeInTransactions())
+	}
+	r = r.with(rewinding, !config.IsInternal(p.tp.Topic) && p.options.image().TopicByName(config.OffsetsTopic) != nil)
 	return r, p.newLoss(was, m)
 }
 
@@ -73,7 +60,7 @@ func (p *Partition) mayLackMarkers(was, m *metadata.Partition) bool {
 func (p *Partition) Behind() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.leading && p.behind
+	return p.role.is(behind)
 }
 
 // Undecided tells whether this node leads in an epoch, and still refuses transactional producers
@@ -81,7 +68,7 @@ func (p *Partition) Behind() bool {
 func (p *Partition) Undecided(leaderEpoch int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.undecided && p.checkLeading(leaderEpoch) == nil
+	return p.role.is(undecided) && p.checkLeading(leaderEpoch) == nil
 }
 
 // Inherits tells whether an undecided leader had open transactions in its log at the election.
@@ -89,7 +76,7 @@ func (p *Partition) Undecided(leaderEpoch int32) bool {
 func (p *Partition) Inherits() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.leading && p.inherits
+	return p.role.is(inheriting)
 }
 
 // Decided makes the markers of EndTransaction durable, and admits transactional writes.
@@ -100,7 +87,7 @@ func (p *Partition) Decided(leaderEpoch int32) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.checkLeading(leaderEpoch) == nil {
-		p.undecided, p.inherits = false, false
+		p.role &^= undecided | inheriting
 		p.proposeRecovered()
 	}
 	return nil
@@ -116,7 +103,7 @@ func (p *Partition) TakesProducers() error {
 		return err
 	case p.waitsForTier():
 		return errRecovering
-	case p.rewinding, p.undecided:
+	case p.role.is(rewinding | undecided):
 		return errRewinding
 	}
 	return nil
@@ -126,7 +113,7 @@ func (p *Partition) TakesProducers() error {
 func (p *Partition) Rewinding() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.leading && p.rewinding
+	return p.role.is(rewinding)
 }
 
 // EndIn returns the log end if this node leads in an epoch, or an error of Leads.
@@ -140,8 +127,8 @@ func (p *Partition) EndIn(leaderEpoch int32) (int64, error) {
 func (p *Partition) EndRewind(leaderEpoch int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.checkLeading(leaderEpoch) == nil && (p.rewinding || p.behind) {
-		p.rewinding, p.behind = false, false
+	if p.checkLeading(leaderEpoch) == nil && p.role.is(rewinding|behind) {
+		p.role &^= rewinding | behind
 		p.proposeRecovered()
 	}
 }
@@ -150,7 +137,7 @@ func (p *Partition) EndRewind(leaderEpoch int32) {
 // nothing while a part of the recovery is left. Until the metadata has the change, each new leader
 // epoch begins with a recovery again. It is called with mu held.
 func (p *Partition) proposeRecovered() {
-	if p.recovery != (recovery{}) {
+	if p.role.is(recovering) {
 		return
 	}
 	p.expand()
@@ -162,7 +149,7 @@ func (p *Partition) proposeRecovered() {
 // endIdleRecovery ends a recovery that has nothing to do, as in a mirrored topic. It is called with mu
 // held.
 func (p *Partition) endIdleRecovery() {
-	if p.leading && p.state.source.Recovering && p.recovery == (recovery{}) && !p.waitsForTier() && p.proposal == nil {
+	if p.role.is(leading) && p.state.source.Recovering && !p.role.is(recovering) && !p.waitsForTier() && p.proposal == nil {
 		p.propose(nil, nil)
 	}
 }

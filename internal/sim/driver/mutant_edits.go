@@ -78,7 +78,7 @@ var mutantEdits = []edit{
 	{file: "replica/isr.go", find: `caughtUp := r.offset >= max(p.hw.Load(), p.state.epochStart)`, with: `@ || mutant.Is("isr-expanded-early")`},
 	{file: "replica/offsets.go", find: `if i != LogEnd && at.HighWatermark < s.epochStart`, with: `@ && !mutant.Is("new-leader-shows-old-end")`},
 	{file: "replica/partition.go", find: `case epoch == NoEpoch || epoch == known`, with: `@ || mutant.Is("fetch-not-fenced")`},
-	{file: "replica/partition.go", find: `if !p.leading || p.state.underMinISR()`, with: `@ && !mutant.Is("commits-below-min-isr")`},
+	{file: "replica/partition.go", find: `if !p.role.is(leading) || p.state.underMinISR()`, with: `@ && !mutant.Is("commits-below-min-isr")`},
 	{file: "replica/partition.go", find: `next := p.counting`, with: `@; if mutant.Is("leader-acks-before-flush") { next = p.Log().EndOffset() }`},
 	{file: "replica/read.go", find: `if o.LastFetchedEpoch != NoEpoch`, with: `@ && (o.Offset > r.LogEnd || !mutant.Is("divergence-not-checked"))`},
 	{file: "replica/read.go", find: `case ReadCommitted:`, with: `@ if mutant.Is("open-transactions-read") { return r.HighWatermark }`},
