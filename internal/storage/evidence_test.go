@@ -169,3 +169,19 @@ func TestStartKeepsAWholeBatchThatItCuts(t *testing.T) {
 		t.Errorf("the log ends at %d, and has the files %v", c.EndOffset(), files)
 	}
 }
+
+func TestRaisedEpochBelowTheLogStartHarmsNoRecord(t *testing.T) {
+	c := newCleanTest(t, func(o *Options) { o.Default.Compact = false })
+	for range 5 {
+		c.put(record.BuilderOptions{}, kv("key", "value"))
+	}
+	c.SetHighWatermark(c.EndOffset())
+	c.check(c.IncrementStartOffset(3))
+	c.down(true)
+	const highByteOfEpoch = 12
+	c.edit(logfile.SegmentName(0, logfile.LogSuffix), func(b []byte) []byte { b[highByteOfEpoch] ^= 1; return b })
+	c.check(c.up())
+	if v := c.m.Verdict(c.TP()); v.Condition != logfile.Whole || v.Intact != 5 {
+		t.Errorf("the verdict is %+v", v)
+	}
+}

@@ -577,6 +577,9 @@ func (r *recovery) epochOf(s *segment, scan *logfile.Scanner) int32 {
 	onFile := logfile.EpochCache{Entries: r.epochsOnFile}
 	at := onFile.At(b.BaseOffset())
 	complete := r.point == afterCleanStop || r.log.keepsDamage() && b.BaseOffset() < r.point
+	if complete && at == logfile.NoEpoch && len(r.epochsOnFile) > 0 && b.LeaderEpoch() > r.epochsOnFile[0].Epoch {
+		return r.epoch // the batch is below the log start, so nobody reads it, and it must not discredit the later ones
+	}
 	if !complete || at == logfile.NoEpoch || b.LeaderEpoch() <= at {
 		return b.LeaderEpoch()
 	}
