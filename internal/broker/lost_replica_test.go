@@ -190,6 +190,7 @@ func TestFolderIsMissingAfterACrash(t *testing.T) {
 		c.kill(1)
 		c.withoutFolder(1)
 		c.start(1)
-		c.awaitWarning(1, "did not find the folders")
+		c.wantLeader(metadata.NoLeader)
+		c.awaitLog(1, "elect --unclean --topic t --execute")
 	})
 }

@@ -153,6 +153,7 @@ func TestGroupsReadAPartitionThatBeganEmpty(t *testing.T) {
 	withFirstBroker(t, func(_ *testing.T, c *cluster) {
 		c.place(group.Topic, 1)
 		c.place("t", 1)
+		c.connect(1).alter(ofTopic, "t", "unclean.leader.election.enable", "true") // otherwise it stays offline
 		c.writeSoon("lost", "lost")
 		c.commitAt("g", 2)
 		c.world(1).must(c.nodes[1].storage.MoveRecoveryPoints())
