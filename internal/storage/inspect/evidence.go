@@ -2,10 +2,10 @@ package inspect
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"path/filepath"
 	"slices"
-	"errors"
 
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
