@@ -171,7 +171,8 @@ func TestStartKeepsAWholeBatchThatItCuts(t *testing.T) {
 }
 
 func TestRaisedEpochBelowTheLogStartHarmsNoRecord(t *testing.T) {
-	c := newCleanTest(t, func(o *Options) { o.Default.Compact = false })
+	// Without an entry in the index, the start scans the segment from its first batch.
+	c := newCleanTest(t, func(o *Options) { o.Default.Compact, o.Default.IndexIntervalBytes = false, 1<<20 })
 	for range 5 {
 		c.put(record.BuilderOptions{}, kv("key", "value"))
 	}
