@@ -110,7 +110,7 @@ func (f *Follower) keep(from int64) {
 	if from >= end {
 		return
 	}
-	kept, hw := describeKept(f.Log.KeepEnd(from)), p.hw.Load()
+	kept, hw := f.Log.KeepEnd(from), p.hw.Load()
 	message := "truncating records that the leader does not have, and that may have been acknowledged"
 	if from < hw {
 		message = "truncating committed records that the leader does not have"

@@ -3,7 +3,6 @@ package replica
 import (
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 
 	"ottla/internal/metadata"
@@ -133,27 +132,11 @@ func (p *Partition) dropEnd(offset int64) {
 	if offset >= log.EndOffset() {
 		return
 	}
-	kept, err := log.KeepEnd(offset)
 	p.options.Log.Warn("truncating the end of a log that is damaged or missing", "topic", p.tp.Topic, "partition", p.tp.Partition,
-		"offset", offset, "kept", describeKept(kept, err))
+		"offset", offset, "kept", log.KeepEnd(offset))
 	if err := p.truncateTo(offset); err != nil {
 		p.fail(fmt.Errorf("%w: truncating %s-%d: %w", storage.ErrStorage, p.tp.Topic, p.tp.Partition, err))
 	}
-}
-
-// describeKept puts the results of storage.Log.KeepEnd into words.
-func describeKept(kept []string, err error) string {
-	text := "nothing"
-	if len(kept) > 0 {
-		text = kept[0]
-	}
-	if len(kept) > 1 {
-		text += " to " + filepath.Base(kept[len(kept)-1])
-	}
-	if err != nil {
-		text += fmt.Sprintf(" (the rest is not kept: %v)", err)
-	}
-	return text
 }
 
 // Unreported tells whether the metadata has a replica as lost that no longer is, or the other way round.

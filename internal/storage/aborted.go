@@ -286,9 +286,6 @@ func (l *Log) verifyForeignTxns(p *txnPlan) error {
 	if err == nil && slices.Equal(made, inFile) {
 		return nil
 	}
-	if bad := l.knownBad(p.s); bad != nil {
-		return bad
-	}
 	if made, err = l.foldAborted(p, start, true); err != nil {
 		_ = l.noteCorrupt(p.s, err, p.generation) // the reader gets the first error
 		return err
@@ -297,18 +294,6 @@ func (l *Log) verifyForeignTxns(p *txnPlan) error {
 	undamaged := func(t, stored logfile.AbortedTxn) bool { return t.StoredAs(stored, p.below) }
 	if p.foreign.damaged = !p.compacted && !p.short && (exact || len(made) > len(inFile)) && !slices.EqualFunc(made, inFile, undamaged); p.foreign.damaged {
 		l.env.repaired(p.s.txns.File.Path(), "it did not have the aborted transactions of its segment, so the node uses the batches, and writes it again at its next stop")
-	}
-	return nil
-}
-
-// knownBad returns the error of a known bad batch of a segment, nil for none.
-func (l *Log) knownBad(s *segment) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if s.checks != nil {
-		if bad := s.checks.firstBad(0); bad != nil {
-			return bad
-		}
 	}
 	return nil
 }
@@ -348,7 +333,7 @@ func (l *Log) producersAt(p *txnPlan) (_ []logfile.Producer, exact bool, _ error
 }
 
 // foldAborted builds the entries of a segment's transaction index from its batches. If
-// check is true it verifies the batches completely, otherwise not at all. It sets
+// check is true it also verifies their CRCs. It sets
 // p.compacted if offsets are missing between them.
 func (l *Log) foldAborted(p *txnPlan, start []logfile.Producer, check bool) (made []logfile.AbortedTxn, err error) {
 	h, err := p.s.file.Acquire()
@@ -364,12 +349,11 @@ func (l *Log) foldAborted(p *txnPlan, start []logfile.Producer, check bool) (mad
 		state.Load(x)
 	}
 	next := p.s.base
-	w := order{last: next - 1, epoch: logfile.NoEpoch, below: p.below, maxEpoch: p.epoch}
-	scan := logfile.NewScanner(h, 0, p.size, *buf)
-	for scan.Next() {
+	scan, o := logfile.NewScanner(h, 0, p.size, *buf), l.orderOf(p.s, h)
+	for o.Next(&scan) {
 		if check {
-			if err := l.checkWhole(p, &w, &scan); err != nil {
-				return nil, err
+			if scan.Err = checkCRC(&scan); scan.Err != nil {
+				break
 			}
 		}
 		end, timestamp, err := scan.Marker(l.env.codecs)
@@ -389,7 +373,7 @@ func (l *Log) foldAborted(p *txnPlan, start []logfile.Producer, check bool) (mad
 		}
 	}
 	if scan.Err != nil {
-		return nil, l.scanFailed(p.s, &scan)
+		return nil, l.scanFailedAt(p.s, next, &scan)
 	}
 	return made, l.checkShort(p, next, &state)
 }
@@ -410,20 +394,4 @@ func (l *Log) checkShort(p *txnPlan, end int64, state *logfile.Producers) error 
 		at.noteOpen(state)
 	}
 	return nil
-}
-
-// checkWhole verifies the current batch of a scan over a segment.
-func (l *Log) checkWhole(p *txnPlan, w *order, scan *logfile.Scanner) error {
-	why := w.beyond(scan.Header)
-	if why == "" {
-		why = w.next(scan.Header)
-	}
-	if why == "" {
-		err := scan.CheckCRC()
-		if err == nil || !logfile.IsBadCRC(err) {
-			return err
-		}
-		why = err.Error()
-	}
-	return l.corruptAt(p.s, scan.Header.BaseOffset(), scan.Pos, why)
 }

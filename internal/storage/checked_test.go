@@ -56,22 +56,19 @@ func TestDamageIsNotServed(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(record.Batch)
-		// bad are the batches that are not served: where it is open which of two
-		// is wrong, both.
-		bad []int64
 	}{
-		{"a bit of a record", func(b record.Batch) { b[70] ^= 1 }, []int64{at}},
-		{"a bit of the CRC", func(b record.Batch) { b[17] ^= 128 }, []int64{at}},
-		{"a base offset too high", func(b record.Batch) { b.SetBaseOffset(at + 2) }, []int64{at, at + 1}},
-		{"a base offset too high for the segment", func(b record.Batch) { b.SetBaseOffset(at | 1<<40) }, []int64{at}},
-		{"a base offset too low", func(b record.Batch) { b.SetBaseOffset(at - 4) }, []int64{at - 1, at}},
-		{"a leader epoch too high", func(b record.Batch) { b.SetLeaderEpoch(9) }, []int64{at}},
-		{"a leader epoch too low", func(b record.Batch) { b.SetLeaderEpoch(-2) }, []int64{at}},
-		{"a last offset delta", func(b record.Batch) { b[26] = 7 }, []int64{at}},
-		{"a shorter length", func(b record.Batch) { b[11]-- }, []int64{at}},
-		{"a longer length", func(b record.Batch) { b[11]++ }, []int64{at}},
-		{"a length beyond the file", func(b record.Batch) { b[9] = 127 }, []int64{at}},
-		{"another magic", func(b record.Batch) { b[16] = 1 }, []int64{at}},
+		{"a bit of a record", func(b record.Batch) { b[70] ^= 1 }},
+		{"a bit of the CRC", func(b record.Batch) { b[17] ^= 128 }},
+		{"a base offset too high", func(b record.Batch) { b.SetBaseOffset(at + 2) }},
+		{"a base offset too high for the segment", func(b record.Batch) { b.SetBaseOffset(at | 1<<40) }},
+		{"a base offset too low", func(b record.Batch) { b.SetBaseOffset(at - 4) }},
+		{"a leader epoch too high", func(b record.Batch) { b.SetLeaderEpoch(9) }},
+		{"a leader epoch too low", func(b record.Batch) { b.SetLeaderEpoch(-2) }},
+		{"a last offset delta", func(b record.Batch) { b[26] = 7 }},
+		{"a shorter length", func(b record.Batch) { b[11]-- }},
+		{"a longer length", func(b record.Batch) { b[11]++ }},
+		{"a length beyond the file", func(b record.Batch) { b[9] = 127 }},
+		{"another magic", func(b record.Batch) { b[16] = 1 }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			o, batches := damaged(t)
@@ -85,19 +82,15 @@ func TestDamageIsNotServed(t *testing.T) {
 			}
 			defer o.m.abandon()
 			for range 2 {
-				behind := c.bad[len(c.bad)-1] + 1
-				if strings.Contains(c.name, "a base offset") {
-					behind += 3 // the next index entry leads to it
-				}
-				o.servesAllBut(batches, c.bad, behind)
+				o.servesAllBut(batches, at)
 			}
 			lines := strings.Count(log.String(), "level=ERROR")
 			for _, part := range []string{logfile.SegmentName(17, logfile.LogSuffix), "segment=17", fmt.Sprint("offset=", at), fmt.Sprint("position=", (at-17)*size)} {
-				if !strings.Contains(log.String(), part) && !strings.Contains(c.name, "offset too") {
+				if !strings.Contains(log.String(), part) {
 					t.Errorf("the log does not say %s:\n%s", part, log.String())
 				}
 			}
-			if lines < 1 || lines > 3 {
+			if lines != 1 {
 				t.Errorf("%d lines:\n%s", lines, log.String())
 			}
 		})
@@ -105,25 +98,22 @@ func TestDamageIsNotServed(t *testing.T) {
 }
 
 // servesAllBut reads in every way: what is served are the batches as they were,
-// and never one of the bad ones.
-func (o *oneLog) servesAllBut(batches []record.Batch, bad []int64, behind int64) {
+// and never the bad one.
+func (o *oneLog) servesAllBut(batches []record.Batch, bad int64) {
 	o.t.Helper()
-	first, last := bad[0], bad[len(bad)-1]
 	for _, maxBytes := range []int{1, 200, 1 << 20} {
 		list, err := o.readAll(0, maxBytes)
 		var corrupt *logfile.CorruptError
 		if !errors.As(err, &corrupt) || corrupt.Segment != 17 || !strings.HasSuffix(corrupt.File, logfile.SegmentName(17, logfile.LogSuffix)) {
 			o.t.Fatalf("after %d batches: %v", len(list), err)
 		}
-		sameBatches(o.t, list, batches[:first])
-		if list, err = o.readAll(behind, maxBytes); err != nil {
+		sameBatches(o.t, list, batches[:bad])
+		if list, err = o.readAll(bad+1, maxBytes); err != nil {
 			o.t.Fatal(err)
 		}
-		sameBatches(o.t, list, batches[behind:])
-		for from := first; from <= last; from++ {
-			if list, err := o.readAll(from, maxBytes); err == nil || len(list) > 0 && !bytes.Equal(list[0], batches[from]) {
-				o.t.Fatalf("from %d: %v, %v", from, list, err)
-			}
+		sameBatches(o.t, list, batches[bad+1:])
+		if list, err := o.readAll(bad, maxBytes); !isCorrupt(err) || len(list) > 0 {
+			o.t.Fatalf("from %d: %v, %v", bad, list, err)
 		}
 	}
 }
@@ -237,7 +227,7 @@ func TestOwnBytesAreNotChecked(t *testing.T) {
 	// But once something else finds the damage it is not served any more.
 	for _, err := range o.Batches(0, 60) {
 		if err != nil {
-			o.servesAllBut(batches, []int64{20}, 24)
+			o.servesAllBut(batches, 20)
 			return
 		}
 	}
@@ -272,11 +262,11 @@ func TestTruncationForgetsChecks(t *testing.T) {
 	if err := o.up(); err != nil {
 		t.Fatal(err)
 	}
-	o.servesAllBut(batches, []int64{20}, 24)
+	o.servesAllBut(batches, 20)
 	if err := o.TruncateTo(19); err != nil {
 		t.Fatal(err)
 	}
-	if s := o.segments[floor(o.segments, 18)]; s.foreign != s.size || len(s.checks.bad) > 0 || s.checks.spans[len(s.checks.spans)-1].To > s.size {
+	if s := o.segments[floor(o.segments, 18)]; s.foreign != s.size || len(o.Damaged()) > 0 || s.checks.spans[len(s.checks.spans)-1].To > s.size {
 		t.Fatalf("%d of %d bytes foreign, %v", s.foreign, s.size, s.checks)
 	}
 	for _, b := range batches[19:] {
@@ -298,9 +288,10 @@ func TestStaleCheck(t *testing.T) {
 	o, _ := damaged(t)
 	defer o.m.abandon()
 	s := o.segments[1]
-	err := o.Log.damaged(s, o.corruptAt(s, 20, 300, "test"), o.generation-1)
-	if !errors.Is(err, errAgain) || s.checks != nil {
-		t.Fatal(err, s.checks)
+	flipBit(t, o.mem, s.file.Path(), 70, 1)
+	err := o.noteCorrupt(s, o.corruptAt(s, 17, 0, "test"), o.generation-1)
+	if _, damaged := o.FirstDamage(); !errors.Is(err, errAgain) || damaged {
+		t.Fatal(err, o.Damaged())
 	}
 }
 
@@ -383,10 +374,9 @@ func TestChecksAreBounded(t *testing.T) {
 	var c checks
 	for i := range int64(1000) {
 		c.add(logfile.Span{From: i * 10, To: i*10 + 1 + i%7})
-		c.addBad(&logfile.CorruptError{Pos: i})
 	}
-	if len(c.spans) != maxSpans || len(c.bad) != maxBad {
-		t.Fatal(len(c.spans), len(c.bad))
+	if len(c.spans) != maxSpans {
+		t.Fatal(len(c.spans))
 	}
 	for _, s := range c.spans {
 		if s.To-s.From < 6 {

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -217,16 +216,12 @@ func (p *cleanPass) walkChecked(s *segment, pos int64, visit func(b record.Batch
 	size := p.log.sizeOf(s)
 	h = &scheduledFile{File: h, dir: p.log.dir, kind: iosched.Compaction, size: size}
 	scan := logfile.NewScanner(h, pos, size, p.buf)
-	w := order{last: s.base - 1, epoch: logfile.NoEpoch, below: p.next(floor(p.segments, s.base)), maxEpoch: p.log.LatestEpoch()}
-	for scan.Next() {
+	o := p.log.orderOf(s, h)
+	for o.Next(&scan) {
 		if err := p.pace(scan.Size); err != nil {
 			return err
 		}
 		offset := scan.Header.BaseOffset()
-		expected := w.last + 1
-		if why := cmp.Or(w.beyond(scan.Header), w.next(scan.Header)); why != "" { // the CRC does not cover these fields
-			return p.log.corruptAt(s, expected, scan.Pos, why)
-		}
 		b, err := p.whole(h, &scan)
 		if err == nil {
 			err = b.CheckCRC()
@@ -241,14 +236,13 @@ func (p *cleanPass) walkChecked(s *segment, pos int64, visit func(b record.Batch
 		case errors.Is(err, errCleaningAborted):
 			return err
 		case logfile.IsBadCRC(err):
-			path := s.file.Path()
-			return &logfile.CorruptError{File: path, Segment: s.base, Offset: offset, Pos: scan.Pos, Reason: err.Error()}
+			return p.log.corruptAt(s, offset, scan.Pos, err.Error())
 		default:
 			return fmt.Errorf("segment %d at offset %d: %w", s.base, offset, p.log.readFailed(err))
 		}
 	}
 	if scan.Err != nil {
-		return p.log.scanFailed(s, &scan)
+		return p.log.scanFailedAt(s, o.next, &scan)
 	}
 	return nil
 }

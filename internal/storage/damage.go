@@ -1,12 +1,12 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sort"
 
 	"ottla/internal/storage/logfile"
-	"ottla/internal/vfs"
 )
 
 // Damage is a range of a log that cannot be served: its bytes are not the written
@@ -81,11 +81,6 @@ func (l *Log) firstDamage() (offset int64, ok bool) {
 			return max(d.From, l.localStart()), true
 		}
 	}
-	for _, s := range l.segments[floor(l.segments, l.localStart()):] {
-		if s.checks != nil && len(s.checks.bad) > 0 {
-			return max(min(s.checks.bad[0].Offset, l.end-1), l.localStart()), true
-		}
-	}
 	if at := l.unreadable; at != nil && l.localStart() <= *at && *at < l.end {
 		return *at, true
 	}
@@ -112,7 +107,7 @@ func (l *Log) noteUnreadable(offset int64, generation uint64, err error) {
 
 // hasDamage tells whether any damage of a segment is known. The caller holds mu.
 func (l *Log) hasDamage(s *segment) bool {
-	return s.checks != nil && len(s.checks.bad) > 0 || slices.ContainsFunc(l.damage, func(d Damage) bool { return d.Segment == s.base })
+	return slices.ContainsFunc(l.damage, func(d Damage) bool { return d.Segment == s.base })
 }
 
 // Damaged counts the known damaged ranges of all logs, and the partitions with
@@ -138,32 +133,29 @@ func (m *Manager) Damaged() (partitions, parts int) {
 // addDamage adds a damaged range of a segment and logs it once. The caller holds mu
 // or owns the log.
 func (l *Log) addDamage(s *segment, d Damage) {
-	i := sort.Search(len(l.damage), func(i int) bool { return l.damage[i].From >= d.From })
-	if i < len(l.damage) && l.damage[i].From == d.From && l.damage[i].Pos == d.Pos && l.damage[i].Segment == d.Segment {
+	i := sort.Search(len(l.damage), func(i int) bool { return l.damage[i].From > d.From })
+	var last *Damage
+	if i > 0 && l.damage[i-1].Segment == d.Segment {
+		last = &l.damage[i-1]
+	}
+	if last != nil && last.From == d.From && last.Pos == d.Pos {
 		return
 	}
 	l.env.log.Error("records of a partition are damaged or missing and cannot be served",
 		"file", d.File, "segment", d.Segment, "position", d.Pos, "bytes", d.End-d.Pos,
 		"offset", d.From, "next offset", d.To, "reason", d.Reason)
-	if last := i - 1; len(l.damage) >= maxDamage && last >= 0 && l.damage[last].Segment == d.Segment {
-		l.damage[last].To, l.damage[last].End = max(l.damage[last].To, d.To), max(l.damage[last].End, d.End)
+	if last != nil && (d.From < last.To || len(l.damage) >= maxDamage) {
+		last.To, last.End = max(last.To, d.To), max(last.End, d.End)
+		d = *last
 	} else {
 		l.damage = slices.Insert(l.damage, i, d)
 	}
-	l.setHoles(s)
-	l.join(damagedLogs)
-}
-
-// setHoles publishes the bytes of a segment that a scan skips. The caller holds mu
-// or owns the log.
-func (l *Log) setHoles(s *segment) {
-	var holes []logfile.Span
-	for _, d := range l.damage {
-		if d.Segment == s.base && d.End > d.Pos {
-			holes = append(holes, logfile.Span{From: d.Pos, To: d.End})
-		}
+	holes := []logfile.Span{{From: d.Pos, To: d.End}}
+	if old := s.holes.Load(); old != nil {
+		holes = append(holes, *old...)
 	}
-	s.holes.Store(&holes)
+	s.holes.Store(new(mergeSpans(holes)))
+	l.join(damagedLogs)
 }
 
 // damageAt returns the damaged range that contains an offset, and the first range
@@ -182,84 +174,70 @@ func (l *Log) damageAt(offset int64) (at, behind *Damage) {
 	return at, behind
 }
 
-// forgetDamage removes ranges outside the log, which now begins at start and ends
-// at end. The caller holds mu.
+// forgetDamage removes ranges outside the log, which now begins at start and ends at end. The
+// segments keep their holes, because a scan may begin below the start. The caller holds mu.
 func (l *Log) forgetDamage(start, end int64) {
-	if len(l.damage) == 0 {
-		return
-	}
 	l.damage = slices.DeleteFunc(slices.Clone(l.damage), func(d Damage) bool { return d.From >= end || d.To <= start })
 	for i := range l.damage {
 		l.damage[i].To = min(l.damage[i].To, end)
 	}
-	for _, s := range l.segments {
-		if s.holes.Load() != nil {
-			l.setHoles(s)
-		}
-	}
 }
 
-// learnDamage determines the extent of the damage that a read has found, so that
-// later reads can skip it. It returns false if the bytes are a valid batch in the
-// wrong place: then the extent is unknown.
+// noteCorrupt records the damage if an error of a segment is a *CorruptError, so that a repair begins. It
+// returns errAgain if the extent of the damage is now known: the next plan skips it, or begins in it.
+func (l *Log) noteCorrupt(s *segment, err error, generation uint64) error {
+	corrupt, ok := errors.AsType[*logfile.CorruptError](err)
+	if !ok {
+		return err
+	}
+	switch found, failed := l.learnDamage(s, corrupt, generation); {
+	case failed != nil && !errors.Is(failed, logfile.ErrShortFile): // a file that was cut has no extent to learn
+		return failed
+	case found:
+		return errAgain
+	}
+	l.noteUnreadable(max(corrupt.Offset, s.base, l.LocalStartOffset()), generation, err)
+	return err
+}
+
+// learnDamage adds the damage that has made a scan fail, so that later scans skip it. A scan that began in the
+// middle of the segment may have blamed a neighbour, so this one begins with the first batch. It returns
+// false if it finds nothing, as after a fault in memory.
 func (l *Log) learnDamage(s *segment, bad *logfile.CorruptError, generation uint64) (bool, error) {
 	h, err := s.file.Acquire()
 	if err != nil {
 		return false, l.readFailed(err)
 	}
 	defer s.file.Release()
-	l.mu.Lock()
-	size, next := s.size, l.end
-	if i := slices.Index(l.segments, s); i >= 0 && i+1 < len(l.segments) {
-		next = l.segments[i+1].base
-	}
-	l.mu.Unlock()
 	buf := l.env.scan.Get().(*[]byte)
 	defer l.env.scan.Put(buf)
-	d := Damage{File: bad.File, Segment: s.base, From: s.base, To: next, Pos: bad.Pos, End: size, Reason: bad.Reason}
-	scan := s.scanner(h, 0, size, *buf)
-	previous := d // the range to report if the damage begins one batch earlier
-	for scan.Next() && scan.Pos < bad.Pos {
-		previous.From, previous.Pos, d.From = d.From, scan.Pos, scan.Header.NextOffset()
-	}
-	switch {
-	case scan.Err == nil && scan.Pos >= size:
-		return false, nil // another read has added it
-	case scan.Err == nil:
-		if scan.Pos != bad.Pos {
-			return false, nil
+	var found []Damage
+	o, passed := l.orderOf(s, h), 0
+	err = o.walk(*buf, func(scan *logfile.Scanner) error {
+		if scan.Pos > bad.Pos {
+			passed++
 		}
-		if err := scan.CheckCRC(); !logfile.IsBadCRC(err) {
-			return false, err
+		switch {
+		case passed > 1 || len(found) >= maxDamage:
+			return errStopWalk
+		case scan.Pos <= bad.Pos && bad.Pos <= scan.Pos+scan.Size:
+			return checkCRC(scan)
 		}
-	case !isDamage(scan.Err):
-		return false, l.readFailed(scan.Err)
-	}
-	d.Pos = scan.Pos
-	if scan.Err != nil && previous.Pos < d.Pos && wrongCRC(h, previous.Pos, size, *buf) {
-		d = previous // its length may have led the scan astray
-	}
-	find := resync{h: h, size: size, from: d.From, below: next, epoch: logfile.NoEpoch, fits: s.fits, buf: *buf}
-	pos, header, err := find.after(d.Pos)
+		return nil
+	}, func(d Damage) { found = append(found, d) })
 	if err != nil {
 		return false, l.readFailed(err)
-	}
-	if header != nil {
-		d.End, d.To = pos, header.BaseOffset()
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.generation != generation {
 		return false, errAgain
 	}
-	l.addDamage(s, d)
-	return true, nil
-}
-
-// wrongCRC tells whether the batch at pos has a valid header, but a wrong CRC.
-func wrongCRC(h vfs.File, pos, end int64, buf []byte) bool {
-	scan := logfile.NewScanner(h, pos, end, buf)
-	return scan.Next() && logfile.IsBadCRC(scan.CheckCRC())
+	for _, d := range found {
+		l.addDamage(s, d)
+	}
+	l.forgetDamage(l.localStart(), l.end+1)
+	return len(found) > 0 || s.hasHole(func(x logfile.Span) bool { return x.From <= bad.Pos && bad.Pos <= x.To }), nil // another read may have added it
 }
 
 // learnGap checks the end of a segment where a read from an offset found no more batches, although
@@ -314,7 +292,8 @@ func (l *Log) endOf(s, next *segment, from int64) (end int64, compacted bool, er
 		expect := logfile.NoOffset
 		err = l.walk(x, func(scan *logfile.Scanner) error {
 			b := scan.Header
-			compacted = compacted || expect >= 0 && b.BaseOffset() > expect && !x.passed(scan.Pos) || b.Count() <= b.LastOffsetDelta()
+			afterHole := x.hasHole(func(hole logfile.Span) bool { return hole.To == scan.Pos })
+			compacted = compacted || expect >= 0 && b.BaseOffset() > expect && !afterHole || b.Count() <= b.LastOffsetDelta()
 			expect = b.NextOffset()
 			return nil
 		})
@@ -333,8 +312,8 @@ func (l *Log) endOf(s, next *segment, from int64) (end int64, compacted bool, er
 	return end, compacted, nil
 }
 
-// passed tells whether a scan skipped damage just before a position.
-func (s *segment) passed(pos int64) bool {
+// hasHole tells whether any of the known damaged bytes match.
+func (s *segment) hasHole(match func(logfile.Span) bool) bool {
 	holes := s.holes.Load()
-	return holes != nil && slices.ContainsFunc(*holes, func(x logfile.Span) bool { return x.To == pos })
+	return holes != nil && slices.ContainsFunc(*holes, match)
 }

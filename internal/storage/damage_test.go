@@ -223,7 +223,7 @@ func (h *harm) isCut(o *oneLog, batches []record.Batch, log string) {
 	if behind := h.to > 0; kept != 0 != behind {
 		o.t.Fatal("files beside the log:", kept)
 	}
-	if strings.Contains(log, "level=ERROR msg=\"cutting the end of a log") != (kept > 0) {
+	if strings.Contains(log, "level=WARN msg=\"cutting the end of a log") != (kept > 0) {
 		o.t.Fatal(log)
 	}
 	if told := strings.Contains(log, "cutting the end of a log"); told == (h.name == "cut between batches" || h.name == "emptied") {

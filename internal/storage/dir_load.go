@@ -82,6 +82,13 @@ func (m *Manager) loadDir(ctx context.Context, d *dir, keys []logfile.PartitionK
 		return err
 	}
 	d.inventory.loaded = true
+	if d.clean && d.failed() == nil {
+		// Some verdicts need the clean stop as evidence, so its marker stays until they are on disk.
+		_ = d.record() // on a full disk the next checkpoint tries again
+		if err := d.removeCleanStop(); err != nil {
+			_ = d.fail(err)
+		}
+	}
 	if err := d.finishReplay(); err != nil {
 		_ = d.fail(err)
 	}
@@ -198,20 +205,19 @@ func (l *Log) recover(all []*logfile.Evidence) (x logfile.Expected, _ error) {
 	if err := l.readTopicID(); err != nil {
 		return x, err
 	}
-	found := l.tp.TopicID
-	x = l.dir.evidence.Expect(l.key(), found, all)
+	x = l.dir.evidence.Expect(l.key(), l.tp.TopicID, all)
 	l.cleaned = x.Cleaned
-	if err := l.checkTopicID(x.Entry); err != nil {
-		return x, err
+	lost, err := l.takeTopicID(x.Entry)
+	if err == nil {
+		err = l.load(x, lost)
 	}
-	if err := l.load(x, l.tp.TopicID != found); err != nil {
-		return x, err
+	if err == nil && lost {
+		err = l.restoreTopicID()
 	}
-	l.SetHighWatermark(x.HighWatermark)
-	if !x.Clean {
-		return x, nil
+	if err == nil {
+		l.SetHighWatermark(x.HighWatermark)
 	}
-	return x, l.checkEnd(x.Point)
+	return x, err
 }
 
 // flushLoaded makes the data above the recovery points durable. After kill -9 it is

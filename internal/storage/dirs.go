@@ -106,7 +106,7 @@ type dir struct {
 	keptJournals []string
 	// These maps are the contents of the checkpoint files on disk. A map is replaced, never changed.
 	// Except for flushed, that happens only while writing is held too.
-	points, starts, highWatermarks, cleaned, flushed, moves, scrubbed, missingOnDisk map[logfile.PartitionKey]int64
+	points, starts, highWatermarks, cleaned, flushed, moves, missingOnDisk map[logfile.PartitionKey]int64
 	// pointsHash is the hash of points, 0 until it is computed.
 	pointsHash int64
 }
@@ -171,8 +171,7 @@ func (d *dir) flushSoon(l *Log) {
 // errForeignDir means that a dir belongs to another node or cluster.
 var errForeignDir = errors.New("the log dir belongs to another node")
 
-// openDir locks a dir and reads its meta.properties and checkpoints. The marker of a
-// clean stop is removed durably before anything else is changed.
+// openDir locks a dir and reads its meta.properties and checkpoints.
 func (m *Manager) openDir(path string) (*dir, error) {
 	lock, err := LockDir(m.env.fs, path)
 	if err != nil {
@@ -264,7 +263,7 @@ func (m *Manager) identify(d *dir) error {
 	return nil
 }
 
-// readState reads the checkpoints and removes the marker of a clean stop. It restores the checkpoints
+// readState reads the checkpoints and the marker of a clean stop. It restores the checkpoints
 // that the inventory has found damaged. Another one that cannot be read counts as missing; recovery then
 // scans more.
 func (d *dir) readState(damaged []string) error {
@@ -298,7 +297,7 @@ func (d *dir) readState(damaged []string) error {
 	stop := logfile.CleanShutdown{BrokerEpoch: -1}
 	_ = json.Unmarshal(data, &stop) // only the existence of the file matters
 	d.cleanEpoch = stop.BrokerEpoch
-	return d.removeCleanStop()
+	return nil
 }
 
 // removeCleanStop durably removes the marker of a clean stop. The next change of the inventory says

@@ -135,7 +135,8 @@ func TestLogWithoutItsEmptySegmentKeepsItsOffsets(t *testing.T) {
 	}
 }
 
-func TestLongerSegmentOfAnotherLogIsForeign(t *testing.T) {
+// withSegmentOfAnotherLog returns a stopped log.
+func withSegmentOfAnotherLog(t *testing.T) *cleanTest {
 	name := logfile.SegmentName(0, logfile.LogSuffix)
 	logWith := func(value string, records int) *cleanTest {
 		c := newCleanTest(t, func(o *Options) { o.InventoryMark, o.Default.Compact = testMark, false })
@@ -147,6 +148,11 @@ func TestLongerSegmentOfAnotherLogIsForeign(t *testing.T) {
 	}
 	orders, payroll := logWith("order", 5), logWith("salary", 8)
 	orders.edit(name, func([]byte) []byte { return must(vfs.ReadFile(payroll.mem, filepath.Join(folderPath, name)))(t) })
+	return orders
+}
+
+func TestLongerSegmentOfAnotherLogIsForeign(t *testing.T) {
+	orders := withSegmentOfAnotherLog(t)
 	orders.check(orders.up())
 	for range 2 {
 		if v := orders.m.Verdict(orders.TP()); v.Condition != logfile.Foreign || v.Intact != 0 {
@@ -184,5 +190,28 @@ func TestRaisedEpochBelowTheLogStartHarmsNoRecord(t *testing.T) {
 	c.check(c.up())
 	if v := c.m.Verdict(c.TP()); v.Condition != logfile.Whole || v.Intact != 5 {
 		t.Errorf("the verdict is %+v", v)
+	}
+}
+
+func TestCrashAtAnyPointOfAStartLeavesTheVerdict(t *testing.T) {
+	orders := withSegmentOfAnotherLog(t)
+	var crashes []*vfs.Mem
+	faults := vfs.NewFault(orders.mem)
+	faults.Add(vfs.Rule{Op: vfs.OpChange, Hook: func(vfs.Event) {
+		for _, kept := range []float64{0, 1} {
+			crashes = append(crashes, orders.mem.CrashClone(vfs.CrashOptions{KeepProbability: kept}))
+		}
+	}})
+	orders.o.FS = faults
+	orders.check(orders.up())
+	orders.m.abandon()
+	for i, mem := range slices.Clone(crashes) {
+		again := &oneLog{t: t, mem: mem, o: orders.o}
+		again.o.FS = mem
+		orders.check(again.up())
+		if v := again.m.Verdict(again.TP()); v.Condition != logfile.Foreign {
+			t.Errorf("after crash %d of %d the verdict is %+v", i, len(crashes), v)
+		}
+		again.m.abandon()
 	}
 }

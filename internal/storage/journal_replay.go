@@ -174,6 +174,11 @@ func (d *dir) beginReplay() error {
 		if len(list) == 0 {
 			continue
 		}
+		if d.clean {
+			if err := d.removeCleanStop(); err != nil {
+				return err
+			}
+		}
 		d.clean = false
 		if list[0].baseOffset < points[key] {
 			points[key] = list[0].baseOffset

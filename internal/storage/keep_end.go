@@ -5,63 +5,79 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 )
 
-// MaxKeptBytes limits the .cut files of a partition, beyond which KeepEnd copies nothing. The copy
-// delays a change of the partition's leader, and nothing but an operator frees its space.
+// MaxKeptBytes limits the .cut files of a partition. The copy delays a start or a change of the
+// partition's leader, and nothing but an operator frees its space.
 const MaxKeptBytes = 256 << 20
 
+var errKeptEnough = fmt.Errorf("the %s files of a partition take at most %d MiB", logfile.CutSuffix, MaxKeptBytes>>20)
+
+// Kept is the result of copying bytes to .cut files.
+type Kept struct {
+	Files []string
+	// Err says why the files lack bytes.
+	Err error
+}
+
+// String names the files.
+func (k Kept) String() string {
+	text := "nothing"
+	if len(k.Files) > 0 {
+		text = k.Files[0]
+	}
+	if len(k.Files) > 1 {
+		text += " to " + filepath.Base(k.Files[len(k.Files)-1])
+	}
+	if k.Err != nil {
+		text += fmt.Sprintf(" (the rest is not kept: %v)", k.Err)
+	}
+	return text
+}
+
 // KeepEnd durably copies what TruncateTo(offset) would remove to .cut files, one for each segment, the
-// oldest bytes first. It returns their paths. The error says why they lack bytes; the log is unchanged
-// and usable in any case.
-func (l *Log) KeepEnd(offset int64) (kept []string, _ error) {
+// oldest bytes first. The log is unchanged and usable in any case.
+func (l *Log) KeepEnd(offset int64) Kept {
 	l.reshaping.Lock()
 	defer l.reshaping.Unlock()
 	l.write.Lock()
 	defer l.write.Unlock()
 	if err := l.usable(); err != nil || offset >= l.end {
-		return nil, err
+		return Kept{Err: err}
 	}
 	first := floor(l.segments, offset)
 	var pos int64
 	if err := l.pastDamage(func() (err error) { pos, _, err = l.findCut(l.segments[first], offset); return err }); err != nil {
-		return nil, err
+		return Kept{Err: err}
 	}
-	room, err := l.roomToKeep()
+	return l.keep(l.segments[first:], pos)
+}
+
+// keep copies segments to .cut files, the first one from pos on.
+func (l *Log) keep(segments []*segment, pos int64) (k Kept) {
+	folder, err := logfile.ListFolder(l.env.fs, l.path)
 	if err != nil {
-		return nil, err
+		return Kept{Err: err}
 	}
-	for _, s := range l.segments[first:] {
+	room := max(0, MaxKeptBytes-folder.CutBytes())
+	for _, s := range segments {
 		end := min(s.size, pos+room)
 		if end > pos {
 			name, err := l.keepBytes(s, pos, end)
 			if err != nil {
-				return kept, err
+				return Kept{k.Files, err}
 			}
-			kept = append(kept, name)
+			k.Files = append(k.Files, name)
 		}
 		if end < s.size {
-			return kept, fmt.Errorf("the %s files of a partition take at most %d MiB", logfile.CutSuffix, MaxKeptBytes>>20)
+			return Kept{k.Files, errKeptEnough}
 		}
 		room, pos = room-(end-pos), 0
 	}
-	return kept, nil
-}
-
-// roomToKeep returns how many more bytes the .cut files may take.
-func (l *Log) roomToKeep() (int64, error) {
-	folder, err := logfile.ListFolder(l.env.fs, l.path)
-	room := int64(MaxKeptBytes)
-	for name, size := range folder.Sizes {
-		if strings.HasSuffix(name, logfile.CutSuffix) {
-			room -= size
-		}
-	}
-	return max(0, room), err
+	return k
 }
 
 // keepBytes copies a range of a segment durably to a new .cut file, and returns its path.

@@ -94,14 +94,9 @@ type readPlan struct {
 	loaded   int64   // bytes that were not in the page cache
 	checked  int64   // the offset after the last batch that this read has verified
 	damage   *Damage // the next damage after from in the segment; the region ends before it
-	// The state of the log at the time of the plan.
+	// generation is that of the log at the time of the plan.
 	generation uint64
-	end        int64
-	epoch      int32 // the latest epoch
 }
-
-// below returns the upper limit of the offsets in the segment, excluded.
-func (p *readPlan) below() int64 { return min(p.next, p.end) }
 
 // target is an offset to find in a segment. The search yields the first batch whose last offset is at
 // or above it.
@@ -143,7 +138,7 @@ func (l *Log) planRead(from, upTo int64) (readPlan, error) {
 	s := l.segments[i]
 	p := readPlan{
 		segment: s, limit: s.size, next: math.MaxInt64, upTo: upTo, from: l.seek(s, from),
-		check: s.foreign > 0 || s.checks != nil, generation: l.generation, end: l.end, epoch: l.latestEpoch(),
+		check: s.foreign > 0, generation: l.generation,
 	}
 	if i+1 < len(l.segments) {
 		p.next = l.segments[i+1].base
@@ -187,22 +182,6 @@ func (l *Log) read(p *readPlan, maxBytes int, minOne bool) (Slice, error) {
 	return Slice{}, l.noteCorrupt(s, err, p.generation)
 }
 
-// noteCorrupt records the damage if an error of a segment is a *CorruptError, so that a repair begins. It
-// returns errAgain if the extent of the damage is now known: the next plan skips it, or begins in it.
-func (l *Log) noteCorrupt(s *segment, err error, generation uint64) error {
-	corrupt, ok := errors.AsType[*logfile.CorruptError](err)
-	if !ok {
-		return err
-	}
-	switch found, failed := l.learnDamage(s, corrupt, generation); {
-	case failed != nil && !errors.Is(failed, logfile.ErrShortFile): // a file that was cut has no extent to learn
-		return failed
-	case found:
-		return errAgain
-	}
-	return l.damaged(s, corrupt, generation)
-}
-
 // region returns the length of the region at p.from.pos.
 func (l *Log) region(p *readPlan, h vfs.File, maxBytes int, minOne bool) (int, error) {
 	if !p.from.exact {
@@ -237,7 +216,7 @@ func (l *Log) region(p *readPlan, h vfs.File, maxBytes int, minOne bool) (int, e
 	}
 	if p.check || p.checking == checkAll {
 		l.loadFor(p, h, length+int64(l.env.scanBytes)) // the check reads ahead
-		return l.check(p, h, int(length))
+		return int(length), l.check(p, h, length)
 	}
 	l.loadFor(p, h, length)
 	return int(length), nil
@@ -319,18 +298,24 @@ func (l *Log) walkTo(s *segment, t *target, h vfs.File, end int64) (proven bool,
 	buf := searchBuffers.Get().(*[]byte)
 	defer searchBuffers.Put(buf)
 	scan := s.scanner(h, t.pos, end, *buf)
-	last, before := s.base-1, t.pos
+	last := s.base - 1
 	proven = t.pos == 0
 	for scan.Next() {
-		base := scan.Header.BaseOffset()
-		if base <= last {
+		base, next := scan.Header.BaseOffset(), last+1
+		if base < next {
 			return proven, l.corruptAt(s, last, scan.Pos, fmt.Sprintf("its base offset %d follows offset %d", base, last))
 		}
 		last = scan.Header.LastOffset()
 		if proven = proven || last == t.indexed; !proven && last > t.indexed {
 			return false, l.corruptAt(s, last, scan.Pos, fmt.Sprintf("the offset index says that a batch with the last offset %d precedes it", t.indexed))
 		}
-		before = scan.Pos
+		if base > t.offset { // it may be a gap of compaction, or a wrong offset that would hide the batch
+			o := l.orderOf(s, h)
+			o.next = next
+			if why := o.wrongOffset(&scan); why != "" {
+				return proven, l.corruptAt(s, next, scan.Pos, why)
+			}
+		}
 		if last >= t.offset {
 			t.exact, t.pos, t.size = true, scan.Pos, scan.Size
 			return proven, nil
@@ -339,16 +324,7 @@ func (l *Log) walkTo(s *segment, t *target, h vfs.File, end int64) (proven bool,
 	if scan.Err == nil {
 		return proven, errNotHere
 	}
-	err = l.scanFailed(s, &scan)
-	var corrupt *logfile.CorruptError
-	if errors.As(err, &corrupt) {
-		corrupt.Offset = last + 1
-		// The length of the previous batch may be wrong.
-		if scan = logfile.NewScanner(h, before, end, *buf); scan.Next() && logfile.IsBadCRC(scan.CheckCRC()) {
-			corrupt.Offset, corrupt.Pos = scan.Header.BaseOffset(), scan.Pos
-		}
-	}
-	return proven, err
+	return proven, l.scanFailedAt(s, last+1, &scan)
 }
 
 func isCorrupt(err error) bool {
@@ -359,11 +335,15 @@ func isCorrupt(err error) bool {
 // scanFailed converts the error of a scan over a segment to the error for the caller
 // of the log.
 func (l *Log) scanFailed(s *segment, scan *logfile.Scanner) error {
-	if !errors.Is(scan.Err, logfile.ErrTorn) && !errors.Is(scan.Err, logfile.ErrBadHeader) {
+	return l.scanFailedAt(s, logfile.NoOffset, scan)
+}
+
+// scanFailedAt is scanFailed for a scan that knows its offset.
+func (l *Log) scanFailedAt(s *segment, offset int64, scan *logfile.Scanner) error {
+	if !isDamage(scan.Err) {
 		return l.readFailed(scan.Err)
 	}
-	path := s.file.Path()
-	return &logfile.CorruptError{File: path, Segment: s.base, Offset: -1, Pos: scan.Pos, Reason: scan.Err.Error()}
+	return l.corruptAt(s, offset, scan.Pos, scan.Err.Error())
 }
 
 // readFailed returns the error for a failed read. The dir stays online: one
@@ -428,7 +408,9 @@ func (l *Log) yieldSlice(p *readPlan, slice *Slice, buf []byte, from, upTo int64
 		}
 		if err != nil {
 			pos := slice.pos + int64(len(buf)-len(rest))
-			yield(nil, l.damaged(p.segment, l.corruptAt(p.segment, next, pos, err.Error()), p.generation))
+			err = l.corruptAt(p.segment, next, pos, err.Error())
+			_ = l.noteCorrupt(p.segment, err, p.generation) // so that a repair begins
+			yield(nil, err)
 			return 0, false
 		}
 		if !yield(b, nil) {

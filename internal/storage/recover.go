@@ -301,16 +301,13 @@ func (r *recovery) resume(s *segment) (bool, error) {
 	if err != nil {
 		return false, dropShort(err)
 	}
-	for _, entry := range []struct {
-		logfile.OffsetEntry
-		ok func(record.Batch) bool
-	}{
-		{e, func(b record.Batch) bool { return b.LastOffset() == e.Offset }},
-		{first, func(b record.Batch) bool { return b.LastOffset() == last.Offset && b.MaxTimestamp() == last.Timestamp }},
-	} {
-		if ok, err := r.batchAt(s, entry.Pos, entry.ok); !ok {
-			return false, err
-		}
+	base, err := r.batchAt(s, e.Pos, func(b record.Batch) bool { return b.LastOffset() == e.Offset })
+	if base == logfile.NoOffset {
+		return false, err
+	}
+	newest := func(b record.Batch) bool { return b.LastOffset() == last.Offset && b.MaxTimestamp() == last.Timestamp }
+	if at, err := r.batchAt(s, first.Pos, newest); at == logfile.NoOffset {
+		return false, err
 	}
 	if ok, err := r.keepAborted(s); !ok {
 		return false, err
@@ -320,7 +317,7 @@ func (r *recovery) resume(s *segment) (bool, error) {
 	s.lastIndexed = e.Pos
 	s.max, s.maxKnown = last, true
 	s.times.Last, s.times.LastKnown = last, true
-	r.fromPos, r.firstScanned = e.Pos, e.Offset
+	r.fromPos, r.firstScanned = e.Pos, base
 	return true, nil
 }
 
@@ -345,34 +342,34 @@ func dropShort(err error) error {
 	return vfs.IgnoreNotExist(err)
 }
 
-// batchAt tells whether the batch of an index entry is at pos, or at most one index
-// interval after it.
-func (r *recovery) batchAt(s *segment, pos int64, found func(record.Batch) bool) (bool, error) {
+// batchAt returns the base offset of the batch at pos if the batch of an index entry is there, or at most
+// one index interval after it. Otherwise it returns logfile.NoOffset.
+func (r *recovery) batchAt(s *segment, pos int64, found func(record.Batch) bool) (base int64, _ error) {
 	h, err := s.file.Acquire()
 	if err != nil {
-		return false, err
+		return logfile.NoOffset, err
 	}
 	defer s.file.Release()
 	interval := int64(r.log.config.Load().IndexIntervalBytes)
 	scan := logfile.NewScanner(h, pos, s.size, r.buf[:min(len(r.buf), logfile.SearchBytes)])
-	for scan.Next() && scan.Pos <= pos+interval && scan.Header.BaseOffset() >= s.base {
+	for o := r.log.newOrder(s, h); o.Next(&scan) && scan.Pos <= pos+interval; {
+		if scan.Pos == pos {
+			base = scan.Header.BaseOffset()
+		}
 		if found(scan.Header) {
-			return true, nil
+			return base, nil
 		}
 	}
-	if scan.Err == nil || errors.Is(scan.Err, logfile.ErrTorn) || errors.Is(scan.Err, logfile.ErrBadHeader) {
-		return false, nil
+	if isDamage(scan.Err) {
+		return logfile.NoOffset, nil
 	}
-	return false, scan.Err
+	return logfile.NoOffset, scan.Err
 }
 
 // scan checks all batches from the position that begin has found, and decides where the log ends.
 func (r *recovery) scan() error {
 	l := r.log
-	l.end = l.segments[r.from].base
-	if r.fromPos > 0 {
-		l.end = r.firstScanned - 1 // firstScanned is the last offset of the first batch
-	}
+	l.end = r.firstScanned
 	for i := r.from; i < len(l.segments); i++ {
 		s, pos := l.segments[i], r.fromPos
 		if i > r.from {
@@ -518,80 +515,30 @@ func (r *recovery) scanSegment(s *segment, pos int64) (torn bool, err error) {
 
 // walk processes the batches up to the first invalid one, whose error is then in scan.Err.
 func (r *recovery) walk(s *segment, scan *logfile.Scanner) error {
-	for scan.Next() {
-		if bad := r.checkBatch(s, scan); bad != nil {
-			if !errors.Is(bad, logfile.ErrBadHeader) {
-				return bad
-			}
-			scan.Err = bad
-			return nil
+	l := r.log
+	for o := r.orderOf(s); o.Next(scan); {
+		err := checkCRC(scan)
+		if isDamage(err) && l.end < r.point && !l.keepsDamage() {
+			s.foreign, err = scan.Pos+scan.Size, nil // a read finds it again
+		}
+		if scan.Err = err; err != nil {
+			break
 		}
 		if err := r.noteBatch(s, scan); err != nil {
 			return err
 		}
 	}
-	if scan.Err != nil && !isDamage(scan.Err) {
-		return scan.Err
+	if isDamage(scan.Err) {
+		return nil
 	}
-	return nil
-}
-
-// checkBatch does the checks that the scanner does not do. The error is logfile.ErrBadHeader
-// if the batch is not valid.
-func (r *recovery) checkBatch(s *segment, scan *logfile.Scanner) error {
-	l, b := r.log, scan.Header
-	switch base := b.BaseOffset(); {
-	case base < s.base || base < l.end && scan.Pos > r.fromPos:
-		return fmt.Errorf("%w: its base offset %d is below %d", logfile.ErrBadHeader, base, l.end)
-	case !s.fits(b.LastOffset()):
-		return fmt.Errorf("%w: its last offset %d is too far from the segment's base", logfile.ErrBadHeader, b.LastOffset())
-	case b.LastOffset() >= r.below(s):
-		return fmt.Errorf("%w: its last offset %d is not below %d, where the next segment begins", logfile.ErrBadHeader, b.LastOffset(), r.below(s))
-	case b.LeaderEpoch() < r.epoch:
-		return fmt.Errorf("%w: its leader epoch %d is below %d", logfile.ErrBadHeader, b.LeaderEpoch(), r.epoch)
-	}
-	if err := r.checkJump(s, scan); err != nil {
-		return err
-	}
-	err := scan.CheckCRC()
-	if !logfile.IsBadCRC(err) {
-		return err
-	}
-	if l.end >= r.point || l.keepsDamage() {
-		return fmt.Errorf("%w: %w", logfile.ErrBadHeader, err)
-	}
-	r.markBad(s, scan, err.Error())
-	return nil
-}
-
-// markBad marks a batch on disk as damaged, so that it is not served.
-func (r *recovery) markBad(s *segment, scan *logfile.Scanner, why string) {
-	_ = r.log.damaged(s, r.log.corruptAt(s, scan.Header.BaseOffset(), scan.Pos, why), r.log.generation) // damaged logs it
-}
-
-// epochOf returns the leader epoch of a batch. The CRC does not cover it, and a wrong
-// high epoch would fence all future leaders. So the checkpoint overrules a batch where it
-// is complete: after a clean stop, and below the recovery point of a Manager.
-func (r *recovery) epochOf(s *segment, scan *logfile.Scanner) int32 {
-	b := scan.Header
-	onFile := logfile.EpochCache{Entries: r.epochsOnFile}
-	at := onFile.At(b.BaseOffset())
-	complete := r.point == afterCleanStop || r.log.keepsDamage() && b.BaseOffset() < r.point
-	if complete && at == logfile.NoEpoch && len(r.epochsOnFile) > 0 && b.LeaderEpoch() > r.epochsOnFile[0].Epoch {
-		return r.epoch // the batch is below the log start, so nobody reads it, and it must not discredit the later ones
-	}
-	if !complete || at == logfile.NoEpoch || b.LeaderEpoch() <= at {
-		return b.LeaderEpoch()
-	}
-	r.markBad(s, scan, fmt.Sprintf("its leader epoch is %d, that of the checkpoint %d", b.LeaderEpoch(), at))
-	return max(at, r.epoch)
+	return scan.Err
 }
 
 // noteBatch updates the state like an append after its write.
 func (r *recovery) noteBatch(s *segment, scan *logfile.Scanner) error {
 	l, b := r.log, scan.Header
 	r.compacted = r.compacted || b.Count() <= b.LastOffsetDelta()
-	r.epoch = r.epochOf(s, scan)
+	r.epoch = b.LeaderEpoch()
 	r.noteEpoch(b)
 	l.epochs.AssignNewer(r.epoch, b.BaseOffset())
 	if b.HasProducer() && b.BaseOffset() >= r.snapshot {

@@ -1,14 +1,11 @@
 package storage
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 
 	"ottla/internal/storage/logfile"
-	"ottla/internal/vfs"
 )
 
 // keepsDamage tells whether damage is kept and skipped. It is false for a log
@@ -44,31 +41,19 @@ func (r *recovery) forgetDamage() {
 	}
 }
 
-// below returns the upper limit of the offsets of a segment, excluded.
-func (r *recovery) below(s *segment) int64 {
-	if i := slices.Index(r.log.segments[r.from:], s); r.from+i+1 < len(r.log.segments) {
-		return r.log.segments[r.from+i+1].base
+// orderOf returns the order of a pinned segment, after the batches that were scanned. The file of the
+// leader epochs is complete after a clean stop, and below the recovery point of a Manager.
+func (r *recovery) orderOf(s *segment) *order {
+	l := r.log
+	o := l.newOrder(s, s.pinned)
+	o.next, o.epoch, o.epochs.Entries = max(l.end, s.base), r.epoch, r.epochsOnFile
+	if l.keepsDamage() {
+		o.known.To = r.point
 	}
-	return afterCleanStop
-}
-
-// checkJump returns logfile.ErrBadHeader for a batch whose base offset is too high. The CRC does not
-// cover it, and compaction leaves such gaps too. So the offset counts as wrong only if the next batch,
-// or the end at a clean stop, has exactly the offset that it would have without the gap.
-func (r *recovery) checkJump(s *segment, scan *logfile.Scanner) error {
-	l, b := r.log, scan.Header
-	if b.BaseOffset() <= max(l.end, s.base) || r.fromPos > 0 && scan.Pos == r.fromPos {
-		return nil
+	if s == l.active() {
+		o.reached = r.known
 	}
-	var atEnd int64
-	if s == l.active() && r.expected.Clean {
-		atEnd = r.expected.Point
-	}
-	next, err := baseOffsetAt(scan.File, scan.Pos+scan.Size, s.size, atEnd)
-	if err != nil || next != max(l.end, s.base)+int64(b.LastOffsetDelta())+1 {
-		return err
-	}
-	return fmt.Errorf("%w: its base offset is %d, but offset %d follows it", logfile.ErrBadHeader, b.BaseOffset(), next)
+	return o
 }
 
 // passDamage handles data that is not a valid batch: either the log is truncated
@@ -80,22 +65,16 @@ func (r *recovery) passDamage(s *segment, scan *logfile.Scanner) (next int64, cu
 	}
 	buf := l.env.scan.Get().(*[]byte)
 	defer l.env.scan.Put(buf)
-	below := r.below(s)
-	find := resync{h: scan.File, size: s.size, from: l.end, below: below, epoch: r.epoch, fits: s.fits, buf: *buf}
-	pos, header, err := find.after(scan.Pos)
+	o := r.orderOf(s)
+	d, err := o.damageAt(scan.Pos, scan.Err, *buf)
 	if err != nil {
 		return 0, false, err
 	}
-	complete := s != l.active() && l.end >= below // no offset is missing before the next segment
-	if l.end >= r.bound && !complete && (header == nil || r.point != afterCleanStop) {
-		return 0, true, r.cutTail(s, scan, &find, pos, header != nil)
+	found, complete := d.End < s.size, l.end >= o.below // no offset is missing before the next segment
+	if l.end >= r.bound && !complete && (!found || r.point != afterCleanStop) {
+		return 0, true, r.cutTail(s, scan, d)
 	}
-	path := s.file.Path()
-	d := Damage{File: path, Segment: s.base, From: l.end, To: below, Pos: scan.Pos, End: s.size, Reason: scan.Err.Error()}
-	switch {
-	case header != nil:
-		d.End, d.To = pos, header.BaseOffset()
-	case s == l.active():
+	if d.From = l.end; !found && s == l.active() {
 		d.To, r.seal = max(l.end+1, r.known), true
 	}
 	d.noteOpen(&l.producers)
@@ -109,48 +88,23 @@ func (r *recovery) passDamage(s *segment, scan *logfile.Scanner) (next int64, cu
 	return d.End, false, nil
 }
 
-// cutTail removes a torn tail. Valid batches in it were not known to be flushed,
-// but if the disk lost the data before them, some may have been acknowledged. So
-// they are kept in a separate file, which Kafka and Ottla ignore.
-func (r *recovery) cutTail(s *segment, scan *logfile.Scanner, find *resync, pos int64, found bool) error {
+// cutTail removes a torn tail. A whole batch in it was not known to be flushed, but a disk that damages
+// what was written in the last second leaves the same. So such a tail is kept in a separate file, which
+// Kafka and Ottla ignore.
+func (r *recovery) cutTail(s *segment, scan *logfile.Scanner, d Damage) error {
 	l := r.log
-	if !found && logfile.IsBadCRC(scan.Err) {
-		return r.cutWholeBatch(s, scan)
+	log := l.env.log.With("file", d.File, "position", d.Pos, "bytes", s.size-d.Pos, "offset", l.end, "reason", d.Reason)
+	if d.End == s.size && scan.Size == 0 {
+		log.Info("cutting the end of a log that was not flushed; an unfinished write is normal after a crash")
+		return r.cutFile(s, d.Pos)
 	}
-	if !found {
-		l.env.log.Info("cutting the end of a log that was not flushed; an unfinished write is normal after a crash", "file", l.logFile(s),
-			"segment", s.base, "position", scan.Pos, "bytes", s.size-scan.Pos, "offset", l.end, "reason", scan.Err)
-		return r.cutFile(s, scan.Pos)
-	}
-	batches, last, err := r.countBatches(s, scan.File, find, pos)
-	if err != nil {
+	kept := l.keep([]*segment{s}, d.Pos)
+	if err := kept.Err; err != nil && !IsTransient(err) && !errors.Is(err, errKeptEnough) { // a full disk must not keep the node from starting
 		return err
 	}
-	kept, err := l.keepBytes(s, scan.Pos, s.size)
-	if err != nil {
-		return err
-	}
-	l.env.log.Error("cutting the end of a log that was not flushed", "file", l.logFile(s), "segment", s.base, "position", scan.Pos,
-		"bytes", s.size-scan.Pos, "offset", l.end, "sound batches behind", batches, "their last offset", last, "kept in", kept, "reason", scan.Err)
-	return r.cutFile(s, scan.Pos)
-}
-
-// cutWholeBatch removes a last batch that has all its bytes, but a wrong checksum. A power loss can leave
-// such a batch, and so can damage to one that was acknowledged in the last second.
-func (r *recovery) cutWholeBatch(s *segment, scan *logfile.Scanner) error {
-	l := r.log
-	kept, err := l.keepBytes(s, scan.Pos, s.size)
-	if err != nil && !IsTransient(err) { // a full disk must not keep the node from starting
-		return err
-	}
-	l.env.log.Warn("cutting a last batch whose checksum is wrong. Unless the machine has lost its power, check the disk", "file", l.logFile(s),
-		"position", scan.Pos, "bytes", s.size-scan.Pos, "offset", l.end, "kept in", cmp.Or(kept, "nothing, for lack of space or files"))
-	return r.cutFile(s, scan.Pos)
-}
-
-func (l *Log) logFile(s *segment) string {
-	path := s.file.Path()
-	return path
+	log.Warn("cutting the end of a log after a batch that is not valid. Unless the machine has lost its power, check the disk",
+		"intact batches follow", d.End < s.size, "kept in", kept)
+	return r.cutFile(s, d.Pos)
 }
 
 func (r *recovery) cutFile(s *segment, pos int64) error {
@@ -160,31 +114,6 @@ func (r *recovery) cutFile(s *segment, pos int64) error {
 	s.size = pos
 	s.synced = -1 // the truncation must also be flushed
 	return nil
-}
-
-// countBatches counts the valid batches from pos.
-func (r *recovery) countBatches(s *segment, h vfs.File, find *resync, pos int64) (batches int, last int64, err error) {
-	for {
-		at := pos
-		scan := logfile.NewScanner(h, pos, s.size, r.buf)
-		for scan.Next() {
-			if err := scan.CheckCRC(); logfile.IsBadCRC(err) || isDamage(err) {
-				break
-			} else if err != nil {
-				return 0, 0, err
-			}
-			batches, last, at = batches+1, scan.Header.LastOffset(), scan.Pos+scan.Size
-		}
-		if scan.Err != nil && !isDamage(scan.Err) {
-			return 0, 0, scan.Err
-		}
-		find.from = last + 1
-		next, header, err := find.after(at)
-		if err != nil || header == nil {
-			return batches, last, err
-		}
-		pos = next
-	}
 }
 
 // moveAside removes a segment outside the offsets of the log. If it is not empty, it is
@@ -200,7 +129,7 @@ func (r *recovery) moveAside(s *segment) error {
 		return err
 	}
 	l.env.log.Error("moving a segment aside that is outside the recovered log", "log", l.path, "segment", s.base, "end", l.end, "bytes", s.size, "kept in", name)
-	if err := l.env.fs.Rename(l.logFile(s), name); err != nil {
+	if err := l.env.fs.Rename(s.file.Path(), name); err != nil {
 		return err
 	}
 	return s.removeFiles()
@@ -230,7 +159,7 @@ func (r *recovery) missEnd() {
 		return // a clean stop takes a snapshot at the end, so the recovery point is wrong, or the folder is an older copy; see judge
 	}
 	s := l.active()
-	l.addDamage(s, Damage{File: l.logFile(s), Segment: s.base, From: l.end, To: r.known, Pos: s.size, End: s.size,
+	l.addDamage(s, Damage{File: s.file.Path(), Segment: s.base, From: l.end, To: r.known, Pos: s.size, End: s.size,
 		Reason: logfile.EndsEarly(l.end, r.known)})
 	l.end, r.seal = r.known, true
 }

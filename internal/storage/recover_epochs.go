@@ -1,7 +1,7 @@
 package storage
 
 import (
-	"math"
+	"cmp"
 	"path/filepath"
 
 	"ottla/internal/storage/logfile"
@@ -87,25 +87,16 @@ func (r *recovery) headers(s *segment, upTo int64) error {
 // until visit returns false. It skips damage; a later read of the damage determines
 // its extent.
 func (l *Log) walkValid(s *segment, h vfs.File, buf []byte, visit func(*logfile.Scanner) bool) error {
-	scan := logfile.NewScanner(h, 0, s.size, buf)
-	for from := s.base; ; {
-		for scan.Next() {
-			from = max(from, scan.Header.NextOffset())
-			if !visit(&scan) {
-				return nil
-			}
+	var bad error
+	err := l.newOrder(s, h).walk(buf, func(scan *logfile.Scanner) error {
+		if !visit(scan) {
+			return errStopWalk
 		}
-		switch {
-		case scan.Err == nil:
-			return nil
-		case !isDamage(scan.Err) || !l.keepsDamage():
-			return l.scanFailed(s, &scan)
+		return nil
+	}, func(d Damage) {
+		if !l.keepsDamage() {
+			bad = cmp.Or[error](bad, d.error())
 		}
-		find := resync{h: h, size: s.size, from: from, below: math.MaxInt64, epoch: logfile.NoEpoch, fits: s.fits, buf: buf}
-		pos, header, err := find.after(scan.Pos)
-		if err != nil || header == nil {
-			return err
-		}
-		scan = logfile.NewScanner(h, pos, s.size, buf)
-	}
+	})
+	return cmp.Or(err, bad)
 }

@@ -27,7 +27,6 @@ func (d *dir) checkpointFiles() []checkpointFile {
 		{logfile.CleanerOffsetsFile, &d.cleaned, func(e *logfile.LogEntry) int64 { return e.Cleaned }},
 		{logfile.HighWatermarksFile, &d.highWatermarks, nil},
 		{logfile.MovesFile, &d.moves, nil},
-		{logfile.ScrubFile, &d.scrubbed, nil},
 		{logfile.MissingFile, &d.missingOnDisk, nil},
 	}
 }
@@ -52,23 +51,28 @@ func (d *dir) restoreCheckpoint(c checkpointFile) error {
 	return nil // the next start finds it again
 }
 
-// checkTopicID compares the topic id of the folder with the inventory. It writes the file again if that
-// has no id. A file with another id may belong to the folder of another topic, so the log is not opened.
-func (l *Log) checkTopicID(e *logfile.LogEntry) error {
-	name := filepath.Join(l.path, logfile.PartitionMetadataFile)
+// takeTopicID compares the topic id of the folder with the inventory, and tells whether the folder has lost
+// it. A file with another id may belong to the folder of another topic, so the log is not opened.
+func (l *Log) takeTopicID(e *logfile.LogEntry) (lost bool, _ error) {
 	switch {
 	case e == nil || e.TopicID == [16]byte{} || e.TopicID == l.tp.TopicID:
-		return nil
+		return false, nil
 	case l.tp.TopicID != [16]byte{}:
-		return &logfile.CorruptError{File: name, Segment: -1, Offset: -1, Reason: fmt.Sprintf(
+		return false, &logfile.CorruptError{File: filepath.Join(l.path, logfile.PartitionMetadataFile), Segment: -1, Offset: -1, Reason: fmt.Sprintf(
 			"it has the topic id %s, but the folder was made for %s. If this is the right folder, remove the file",
 			logfile.FormatID(l.tp.TopicID), logfile.FormatID(e.TopicID))}
 	case e.End == 0:
-		return nil // the file was never known to be durable
+		return false, nil // the file was never known to be durable
 	}
 	l.tp.TopicID = e.TopicID
+	return true, nil
+}
+
+// restoreTopicID must follow the verdict, which counts the loss of the id as evidence.
+func (l *Log) restoreTopicID() error {
+	name := filepath.Join(l.path, logfile.PartitionMetadataFile)
 	l.env.repaired(name, "it had no topic id, so it was written again from the inventory")
-	if err := vfs.WriteFileAtomic(l.env.fs, name, logfile.EncodePartitionMetadata(e.TopicID), 0o644); !IsTransient(err) {
+	if err := vfs.WriteFileAtomic(l.env.fs, name, logfile.EncodePartitionMetadata(l.tp.TopicID), 0o644); !IsTransient(err) {
 		return err
 	}
 	return nil // the next start finds it again
@@ -145,7 +149,7 @@ func (r *recovery) compareStart() bool {
 	return true
 }
 
-// noteEpoch compares the leader epoch of a scanned batch with the inventory. epochOf handles a higher one.
+// noteEpoch compares the leader epoch of a scanned batch with the inventory. Type order has rejected a higher one.
 func (r *recovery) noteEpoch(b record.Batch) {
 	if e := r.expected.Entry; e != nil && b.BaseOffset() < e.End && b.BaseOffset() >= e.Start && b.LeaderEpoch() > logfile.NoEpoch {
 		recorded := logfile.EpochCache{Entries: e.Epochs}

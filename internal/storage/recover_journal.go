@@ -89,8 +89,8 @@ func (r *recovery) fitting(s *segment, lacking []logfile.JournalBatch, pos int64
 	// The next valid batch may be the other program's.
 	buf := l.env.scan.Get().(*[]byte)
 	defer l.env.scan.Put(buf)
-	endPos, endOffset := int64(math.MaxInt64), r.below(s)
-	find := resync{h: s.pinned, size: s.size, from: l.end, below: endOffset, epoch: r.epoch, fits: s.fits, buf: *buf}
+	find := resync{r.orderOf(s), *buf}
+	endPos, endOffset := int64(math.MaxInt64), find.below
 	next, header, err := find.after(pos)
 	if header != nil {
 		endPos, endOffset = next, header.BaseOffset()

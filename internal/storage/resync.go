@@ -33,13 +33,8 @@ import (
 // also have sent these records directly. After a lost header, nothing shows that the
 // base offset of the next batch is too low: it looks like a gap of compaction.
 type resync struct {
-	h    vfs.File
-	size int64
-	// from and below limit the offsets of the batch.
-	from, below int64
-	epoch       int32 // minimum leader epoch
-	fits        func(offset int64) bool
-	buf         []byte
+	*order
+	buf []byte
 }
 
 // checksFactor limits the bytes that resync reads for CRC checks.
@@ -136,28 +131,23 @@ func (x *resync) plausible(b record.Batch, pos int64) bool {
 	size := int64(b.Length()) + record.OverheadLen
 	base, delta := b.BaseOffset(), b.LastOffsetDelta()
 	return b.Magic() == record.Magic && size >= record.HeaderLen && size <= x.size-pos &&
-		delta >= 0 && base >= x.from && base < x.below && base <= math.MaxInt64-int64(delta) && b.LastOffset() < x.below &&
-		b.LeaderEpoch() >= x.epoch && x.fits(b.LastOffset())
+		delta >= 0 && base >= x.next && base <= math.MaxInt64-int64(delta) && b.LastOffset() < x.below &&
+		b.LeaderEpoch() >= x.epoch && x.s.fits(b.LastOffset())
 }
 
 // validAt returns the header of the batch at pos if the batch is valid.
 func (x *resync) validAt(pos int64, buf []byte) (record.Batch, error) {
 	scan := logfile.NewScanner(x.h, pos, x.size, buf)
-	if !scan.Next() {
-		if isDamage(scan.Err) {
-			return nil, nil
+	if scan.Next() {
+		scan.Err = x.check(&scan)
+	}
+	if scan.Err == nil && scan.Size > 0 {
+		if scan.Err = checkCRC(&scan); scan.Err == nil {
+			return bytes.Clone(scan.Header), nil
 		}
-		return nil, scan.Err
 	}
-	if !x.plausible(scan.Header, pos) {
+	if isDamage(scan.Err) {
 		return nil, nil
 	}
-	switch err := scan.CheckCRC(); {
-	case err == nil:
-		return bytes.Clone(scan.Header), nil
-	case logfile.IsBadCRC(err) || isDamage(err):
-		return nil, nil
-	default:
-		return nil, err
-	}
+	return nil, scan.Err
 }

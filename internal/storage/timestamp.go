@@ -224,7 +224,7 @@ func (l *Log) provenLargest(s *segment, latest logfile.TimeEntry, mayBeShort boo
 		}
 		// The header contradicts the index, and may be the one that is wrong.
 		if err := scan.CheckCRC(); logfile.IsBadCRC(err) {
-			_ = l.damaged(s, l.corruptAt(s, base, scan.Pos, err.Error()), generation) // damaged logs it
+			_ = l.noteCorrupt(s, l.corruptAt(s, base, scan.Pos, err.Error()), generation) // so that a repair begins
 		} else if err != nil {
 			return logfile.TimeEntry{}, l.readFailed(err)
 		} else if found.Timestamp > latest.Timestamp {
@@ -285,10 +285,7 @@ func (l *Log) findTimestamp(s *segment, timestampMs, start int64) (TimestampOffs
 			continue
 		}
 		found, ok, err := l.findRecord(s, &scan, timestampMs, start)
-		var corrupt *logfile.CorruptError
-		if errors.As(err, &corrupt) {
-			err = l.damaged(s, corrupt, generation)
-		}
+		_ = l.noteCorrupt(s, err, generation) // so that a repair begins
 		if err != nil || ok {
 			return found, ok, err
 		}

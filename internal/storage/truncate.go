@@ -172,8 +172,8 @@ func (l *Log) findCut(s *segment, offset int64) (pos, end int64, err error) {
 		e.Pos = 0 // the batch of the entry may be damaged
 	}
 	pos, end = e.Pos, s.base
-	scan := s.scanner(h, e.Pos, s.size, *buf)
-	for scan.Next() {
+	scan, o := s.scanner(h, e.Pos, s.size, *buf), l.orderOf(s, h)
+	for o.Next(&scan) {
 		if scan.Header.LastOffset() >= offset {
 			return pos, end, nil // damage between the two is also removed
 		}

@@ -80,16 +80,16 @@ func TestKeepEndCopiesTheOldestBytesWithinItsLimit(t *testing.T) {
 		return all
 	}
 	want := slices.Concat(batches[30:]...)
-	kept, err := o.KeepEnd(30)
-	if err != nil || len(kept) != 3 || !bytes.Equal(contents(kept), want) {
-		t.Fatalf("kept %v: %v", kept, err)
+	kept := o.KeepEnd(30)
+	if kept.Err != nil || len(kept.Files) != 3 || !bytes.Equal(contents(kept.Files), want) {
+		t.Fatalf("kept %v", kept)
 	}
 	const room = 100
 	f := must(o.mem.OpenFile(filepath.Join(folderPath, "earlier"+logfile.CutSuffix), os.O_RDWR|os.O_CREATE, 0o644))(t)
 	if err := errors.Join(f.Truncate(MaxKeptBytes-int64(len(want))-room), f.Close()); err != nil {
 		t.Fatal(err)
 	}
-	if kept, err = o.KeepEnd(30); err == nil || !bytes.Equal(contents(kept), want[:room]) {
-		t.Errorf("at the limit it kept %v: %v", kept, err)
+	if kept = o.KeepEnd(30); kept.Err == nil || !bytes.Equal(contents(kept.Files), want[:room]) {
+		t.Errorf("at the limit it kept %v", kept)
 	}
 }

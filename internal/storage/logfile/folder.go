@@ -3,6 +3,7 @@ package logfile
 import (
 	"io/fs"
 	"slices"
+	"strings"
 
 	"ottla/internal/vfs"
 )
@@ -49,4 +50,14 @@ func (f *Folder) add(name string, info fs.FileInfo) {
 	case suffix == SnapshotSuffix:
 		f.Snapshots = append(f.Snapshots, offset)
 	}
+}
+
+// CutBytes returns the size of the .cut files.
+func (f Folder) CutBytes() (bytes int64) {
+	for name, size := range f.Sizes {
+		if strings.HasSuffix(name, CutSuffix) {
+			bytes += size
+		}
+	}
+	return bytes
 }

@@ -17,7 +17,7 @@ const (
 	DeletedSuffix     = ".deleted"  // after one of the above: removed at open
 	CleanedSuffix     = ".cleaned"  // unfinished compaction: removed at open
 	SwapSuffix        = ".swap"     // finished compaction: renamed at open
-	CutSuffix         = ".cut"      // bytes that recovery removed from a log, see recovery.cutTail
+	CutSuffix         = ".cut"      // bytes that were removed from a log, see storage.Log.KeepEnd
 	DoubtSuffix       = ".doubt"    // empty; while the log may lack its end, see storage.Verdict
 )
 
@@ -49,7 +49,7 @@ const (
 	VotersFile         = ".ottla_voters"         // in the metadata dir; package raft owns it
 	MissingFile        = ".ottla_missing"        // the logs whose folder is missing, until the controller knows
 	MovesFile          = ".ottla_moves"          // the logs that will move into this dir
-	ScrubFile          = ".ottla_scrub"          // the position of the scrubber
+	ScrubFile          = ".ottla_scrub"          // 0.8.0 writes it, and expects its checksum in the inventory
 	ReserveFile        = ".ottla_reserve"        // reserved space for a full disk; Kafka reads only folders
 )
 

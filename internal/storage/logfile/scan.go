@@ -100,6 +100,16 @@ func (s *Scanner) check() error {
 	return nil
 }
 
+// Ahead returns a scanner of the batches after the current one. It reads into buf, so s stays valid.
+func (s *Scanner) Ahead(buf []byte) Scanner {
+	ahead := *s
+	ahead.Buf, ahead.at, ahead.n = buf, s.Pos+s.Size, 0
+	if from := ahead.at - s.at; from >= 0 && from < int64(s.n) {
+		ahead.n = copy(buf, s.Buf[from:s.n])
+	}
+	return ahead
+}
+
 // Window returns n bytes at pos. n must not exceed the buffer's length. The result is
 // valid until the next call.
 func (s *Scanner) Window(pos int64, n int) ([]byte, error) {
