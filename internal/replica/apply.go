@@ -114,7 +114,11 @@ func (m *Manager) deleteDeparted(d metadata.TopicDelta) (errs []error) {
 			gone = append(gone, id)
 		}
 	}
-	if err := m.options.Storage.Delete(d.Old.Name, gone...); err != nil {
+	remove := m.options.Storage.Drop
+	if d.New == nil {
+		remove = m.options.Storage.Delete
+	}
+	if err := remove(d.Old.Name, gone...); err != nil {
 		errs = append(errs, fmt.Errorf("delete %s: %w", d.Old.Name, err))
 	}
 	return errs

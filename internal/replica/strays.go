@@ -105,7 +105,7 @@ func (m *Manager) SettleOldCopy(c OldCopy, onLeader EpochEnd) error {
 		return m.options.Storage.Quarantine(tp.Topic, tp.Partition)
 	}
 	m.options.Log.Info("deleting an old copy of a partition that is whole on other brokers", "topic", tp.Topic, "partition", tp.Partition, "replicas", now.Replicas)
-	return m.options.Storage.Delete(tp.Topic, tp.Partition)
+	return m.options.Storage.Drop(tp.Topic, tp.Partition)
 }
 
 func (m *Manager) strayWarnings(node int32) (warnings []health.Finding) {

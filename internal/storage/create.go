@@ -4,8 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
@@ -131,21 +134,37 @@ func (l *Log) makeFiles(s *segment) (h vfs.File, small []string, err error) {
 // that the node does not have are ignored. The error joins the errors of single
 // partitions; the others are deleted.
 func (m *Manager) Delete(topic string, partitions ...int32) error {
-	return m.retireFolders(topic, partitions, logfile.DeleteDirSuffix)
+	return m.retireFolders(topic, partitions, deleted)
 }
+
+// Drop is Delete for replicas whose partitions live on elsewhere.
+func (m *Manager) Drop(topic string, partitions ...int32) error {
+	return m.retireFolders(topic, partitions, replaced)
+}
+
+// fate says what becomes of the folder of a log that is closed for good.
+type fate int8
+
+const (
+	deleted fate = iota
+	// replaced is like deleted. But .cut files may be the only copy of their records, so they stay in a
+	// folder …-stray.
+	replaced
+	stray
+)
 
 // Quarantine closes a partition that is not in the metadata. Its folder is renamed to
 // …-stray and kept. Data is deleted only by a committed delete of its topic id, never
 // because metadata is missing (M13).
 func (m *Manager) Quarantine(topic string, partition int32) error {
-	return m.retireFolders(topic, []int32{partition}, logfile.StrayDirSuffix)
+	return m.retireFolders(topic, []int32{partition}, stray)
 }
 
 // retireFolders closes logs and renames their folders. Each dir is synced once, after all of
 // its renames. After a crash before the sync, some folders may have their old names,
 // as after a crash before the first rename: folders of a topic that is not in the
 // metadata.
-func (m *Manager) retireFolders(topic string, partitions []int32, suffix string) error {
+func (m *Manager) retireFolders(topic string, partitions []int32, end fate) error {
 	var logs []*Log
 	for _, partition := range partitions {
 		if l := m.forget(logfile.PartitionKey{Topic: topic, Partition: partition}); l != nil {
@@ -156,29 +175,26 @@ func (m *Manager) retireFolders(topic string, partitions []int32, suffix string)
 		return nil
 	}
 	// Logs that are retired at the same time share the frames that end their entries in the journal.
-	items, failures := make([]trashItem, len(logs)), make([]error, len(logs))
-	parallel(len(logs), logs[0].dir.flusher.width(), func(i int) { items[i], failures[i] = logs[i].retireFolder(suffix) })
+	items, failures := make([][]trashItem, len(logs)), make([]error, len(logs))
+	parallel(len(logs), logs[0].dir.flusher.width(), func(i int) { items[i], failures[i] = logs[i].retireFolder(end) })
 	var errs []error
 	retired := make(map[*dir][]trashItem)
 	for i, l := range logs {
-		switch {
-		case failures[i] != nil:
+		if failures[i] != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", l.name(), failures[i]))
-		case items[i].path != "":
-			retired[l.dir] = append(retired[l.dir], items[i])
+		} else if !l.unmade || l.halfMade {
+			retired[l.dir] = append(retired[l.dir], items[i]...)
 		}
 	}
 	for _, d := range m.dirs {
-		if len(retired[d]) == 0 {
+		if _, renamed := retired[d]; !renamed {
 			continue
 		}
 		if err := m.env.fs.SyncDir(d.path); err != nil {
 			errs = append(errs, d.fail(err))
 			continue
 		}
-		if suffix == logfile.DeleteDirSuffix {
-			d.trash.add(retired[d]...)
-		}
+		d.trash.add(retired[d]...)
 	}
 	return errors.Join(errs...)
 }
@@ -196,9 +212,9 @@ func (m *Manager) forget(key logfile.PartitionKey) *Log {
 	return l
 }
 
-// retireFolder closes the log and renames its folder, not durably yet. The item is to be
-// removed later. It has no path if nothing is on disk.
-func (l *Log) retireFolder(suffix string) (trashItem, error) {
+// retireFolder closes the log and renames its folder, not durably yet. It returns what
+// is to be removed later.
+func (l *Log) retireFolder(end fate) ([]trashItem, error) {
 	l.reshaping.Lock()
 	defer l.reshaping.Unlock()
 	l.write.Lock()
@@ -206,12 +222,11 @@ func (l *Log) retireFolder(suffix string) (trashItem, error) {
 	l.flushing.Lock()
 	defer l.flushing.Unlock()
 	if err := l.usable(); err != nil {
-		return trashItem{}, err
+		return nil, err
 	}
 	if err := l.leaveJournal(); err != nil {
-		return trashItem{}, err
+		return nil, err
 	}
-	d := l.dir
 	l.mu.Lock()
 	l.closed = logfile.ErrClosed
 	l.setCounted(producerCount{})
@@ -221,17 +236,37 @@ func (l *Log) retireFolder(suffix string) (trashItem, error) {
 	}
 	l.mu.Unlock()
 	if l.unmade && !l.halfMade {
-		return trashItem{}, nil
+		return nil, nil
 	}
-	path := d.retiredPath(l.tp, suffix)
-	err := d.env.fs.Rename(l.path, path)
-	if errors.Is(err, fs.ErrNotExist) { // a failed attempt created nothing, or somebody has removed the folder
-		return trashItem{}, nil
-	} else if err != nil {
-		return trashItem{}, d.fail(err)
+	return l.renameFolder(end)
+}
+
+func (l *Log) renameFolder(end fate) (items []trashItem, _ error) {
+	d, suffix := l.dir, logfile.StrayDirSuffix
+	var folder logfile.Folder
+	if end == replaced {
+		var err error
+		if folder, err = logfile.ListFolder(d.env.fs, l.path); vfs.IgnoreNotExist(err) != nil {
+			end = stray
+		}
 	}
-	if suffix == logfile.StrayDirSuffix {
-		d.noteStray(path)
+	if end != stray && folder.CutBytes() == 0 {
+		suffix = logfile.DeleteDirSuffix
 	}
-	return trashItem{path: path, due: d.env.now().Add(l.deleteDelay())}, nil
+	path, due := d.retiredPath(l.tp, suffix), d.env.now().Add(l.deleteDelay())
+	switch err := d.env.fs.Rename(l.path, path); {
+	case errors.Is(err, fs.ErrNotExist): // a failed attempt created nothing, or somebody has removed the folder
+		return nil, nil
+	case err != nil:
+		return nil, d.fail(err)
+	case suffix == logfile.DeleteDirSuffix:
+		return []trashItem{{path: path, due: due}}, nil
+	}
+	d.noteStray(path)
+	for _, name := range slices.Sorted(maps.Keys(folder.Sizes)) {
+		if _, kind, ok := logfile.ParseSegmentName(name); ok && !strings.HasSuffix(kind, logfile.CutSuffix) {
+			items = append(items, trashItem{path: filepath.Join(path, name), due: due})
+		}
+	}
+	return items, nil
 }

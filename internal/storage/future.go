@@ -249,12 +249,21 @@ func (f *Future) OpenTransactions() (firsts []int64) {
 }
 
 // GiveUp fills the offsets from EndOffset to end with a batch without records, as compaction leaves
-// it. Consumers read past such a batch, and no offset is used twice.
+// it. Consumers read past such a batch, and no offset is used twice. Most of the damaged bytes may be
+// intact, so the copy keeps them in a .cut file.
 func (f *Future) GiveUp(end int64) error {
-	from := f.EndOffset()
+	l, from := f.source, f.EndOffset()
+	for _, d := range l.Damaged() {
+		if d.From == from && d.Pos < d.End {
+			l.mu.Lock()
+			part := &segment{base: d.Segment, file: l.segments[floor(l.segments, d.Segment)].file, size: d.End}
+			l.mu.Unlock()
+			l.env.log.Warn("keeping the bytes of damaged records", "log", l.path, "offset", from, "kept in", f.copy.keep([]*segment{part}, d.Pos))
+		}
+	}
 	empty, err := record.NewBuilder(record.BuilderOptions{
 		BaseOffset: from, LastOffsetDelta: int32(end - from - 1), MaxTimestamp: record.NoTimestamp,
-		LeaderEpoch: max(f.source.EpochAt(from), f.copy.LatestEpoch(), 0),
+		LeaderEpoch: max(l.EpochAt(from), f.copy.LatestEpoch(), 0),
 	}).Build()
 	if err != nil {
 		return err
@@ -355,7 +364,7 @@ func (f *Future) listStart(listed bool) {
 // swap renames the old folder to …-delete, gives the copy the partition's name, and opens it.
 func (f *Future) swap() (*Log, error) {
 	old := f.source
-	item, err := old.retireFolder(logfile.DeleteDirSuffix)
+	items, err := old.retireFolder(replaced)
 	if err != nil {
 		return nil, err
 	}
@@ -377,9 +386,7 @@ func (f *Future) swap() (*Log, error) {
 		l.epochs.AssignNewer(e.Epoch, e.Start) // it may have no batch
 	}
 	l.SetHighWatermark(old.HighWatermark())
-	if item.path != "" {
-		old.dir.trash.add(item)
-	}
+	old.dir.trash.add(items...)
 	return l, nil
 }
 

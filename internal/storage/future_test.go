@@ -1,9 +1,11 @@
 package storage
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -150,5 +152,55 @@ func TestInterruptedMove(t *testing.T) {
 	o.m.EmptyTrash()
 	if left := fmt.Sprint(names(t, o.mem, "/other")); strings.Contains(left, "t-0") {
 		t.Error(left)
+	}
+}
+
+func TestReplacedFolderKeepsItsCutFiles(t *testing.T) {
+	for name, replace := range map[string]func(*oneLog) error{
+		"repair": func(o *oneLog) error { return o.replace(0, nil) },
+		"move":   func(o *oneLog) error { return o.replace(1, nil) },
+		"drop":   func(o *oneLog) error { return o.m.Drop(o.tp.Topic, o.tp.Partition) },
+	} {
+		o, _ := inTwoDirs(t)
+		kept := o.KeepEnd(6)
+		want := must(vfs.ReadFile(o.mem, kept.Files[0]))(t)
+		must(0, replace(o))(t)
+		o.m.dirs[0].emptyTrash(farFuture)
+		strays := o.m.Strays()
+		if len(strays) != 1 {
+			t.Fatalf("%s: the strays are %v", name, strays)
+		}
+		got, err := vfs.ReadFile(o.mem, filepath.Join(strays[0], filepath.Base(kept.Files[0])))
+		if left := must(logfile.ListFolder(o.mem, strays[0]))(t); err != nil || !bytes.Equal(got, want) || len(left.Bases) > 0 {
+			t.Errorf("%s: the stray has %v: %v", name, left.Sizes, err)
+		}
+		o.m.abandon()
+	}
+}
+
+func TestDeletedTopicKeepsNoCutFile(t *testing.T) {
+	o, _ := inTwoDirs(t)
+	defer o.m.abandon()
+	must(0, errors.Join(o.KeepEnd(6).Err, o.m.Delete(o.tp.Topic, o.tp.Partition)))(t)
+	if strays := o.m.Strays(); len(strays) > 0 {
+		t.Error(strays)
+	}
+}
+
+func TestGivingUpKeepsTheDamagedBytes(t *testing.T) {
+	o, batches := damaged(t)
+	o.down(true)
+	flipBit(t, o.mem, folderPath+"/"+logfile.SegmentName(0, logfile.LogSuffix), 70, 1)
+	must(0, o.up())(t)
+	defer o.m.abandon()
+	f := must(o.m.NewFuture(o.Log, o.dir.id))(t)
+	if _, err := f.Copy(math.MaxInt64); !errors.Is(err, ErrUnreadable) {
+		t.Fatal(err)
+	}
+	must(0, f.GiveUp(f.DamageEnd()))(t)
+	must(f.Promote())(t)
+	batches[0][70] ^= 2
+	if got, err := vfs.ReadFile(o.mem, folderPath+"/"+logfile.SegmentName(0, logfile.LogSuffix)+".0.0"+logfile.CutSuffix); !bytes.Equal(got, batches[0]) {
+		t.Errorf("it has kept %d bytes: %v", len(got), err)
 	}
 }

@@ -20,11 +20,10 @@ func (l *Log) nameless(x logfile.Expected) bool {
 // setAside closes a log that the Manager does not list, and durably renames its folder
 // to …-stray.
 func (l *Log) setAside(why string) error {
-	item, err := l.retireFolder(logfile.StrayDirSuffix)
-	if err != nil {
+	if _, err := l.retireFolder(stray); err != nil {
 		return err
 	}
-	l.env.log.Warn("set aside the folder of a partition", "reason", why, "partition", l.name(), "path", item.path)
+	l.env.log.Warn("set aside the folder of a partition", "reason", why, "path", l.path)
 	if err := l.env.fs.SyncDir(l.dir.path); err != nil {
 		return l.dir.fail(err)
 	}
@@ -57,6 +56,7 @@ func (m *Manager) SettleTwins(current func(topicID [16]byte) bool) error {
 }
 
 func (d *dir) noteStray(path string) {
+	d.env.log.Info("keeping a folder that may have the only copy of some records", "path", path)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.strays = append(d.strays, path)
