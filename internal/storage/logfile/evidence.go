@@ -172,12 +172,14 @@ func (x *Expected) LogStart(f Folder, epochs []EpochEntry) (start int64, wrong b
 	if x.Outdated != nil {
 		confirmed = x.Outdated.Start
 	}
-	if len(f.Bases) == 0 { // a tool has dropped the empty segment, whose name was the start
-		return max(x.Start, confirmed), false
+	if start = x.Start; len(f.Bases) > 0 {
+		confirmed = max(confirmed, f.Bases[0])
+	} else { // a tool may have dropped the empty segment, whose name was the start
+		start = max(start, confirmed)
 	}
 	if len(epochs) == 0 || !x.Clean && x.Outdated == nil {
-		return x.Start, false
+		return start, false
 	}
-	confirmed = max(confirmed, epochs[0].Start, f.Bases[0])
-	return min(x.Start, confirmed), x.Start > confirmed
+	confirmed = max(confirmed, epochs[0].Start)
+	return min(start, confirmed), start > confirmed
 }

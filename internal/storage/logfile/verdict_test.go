@@ -92,6 +92,7 @@ func TestWhichLogStartCounts(t *testing.T) {
 		{"a flipped bit in a folder of Kafka", Expected{Clean: true, Start: 90}, segment, 10, 10, true},
 		{"a folder that is taken over after a crash", Expected{Start: 90}, segment, 10, 90, false},
 		{"no segment", Expected{Outdated: entry}, Folder{}, 0, 10, false},
+		{"no segment, and a flipped bit without the mark", Expected{Outdated: entry, Start: 90}, Folder{}, 10, 10, true},
 	} {
 		if got, wrong := row.x.LogStart(row.folder, []EpochEntry{{Start: row.firstEpoch}}); got != row.want || wrong != row.wrong {
 			t.Errorf("%s: the start is %d, and the checkpoint is wrong: %t", row.name, got, wrong)
