@@ -177,6 +177,7 @@ sim-short: ## simulate the kept plans and fixed seeds
 	$(SIM) -mirror -first 149 -seeds 2 -twice 1
 	$(SIM) -profile volumes -first 3 -seeds 2
 	$(SIM) -damage -first 2 -seeds 4
+	$(SIM) -profile recovery -first 2100 -seeds 25
 	$(SIM) -damage -bucket -first 2 -seeds 1
 
 sim: ## simulate clusters under faults, with fresh seeds; options: SEEDS=100 FIRST=seed TWICE=n MINUTES=n HOURS=n JOBS=n BUCKET=1 PROFILE=sick BALANCE=1 DELAYS=1 DURABILITIES=1 MIRROR=1 DAMAGE=1 PLAN=file
@@ -194,6 +195,7 @@ sim-mirror: ## simulate fresh seeds with a mirror between two clusters
 sim-damage: ## simulate fresh seeds with damaged files, also with a bucket
 	$(SIM) -damage -no-lulls -seeds $(call less,60,30)
 	$(SIM) -damage -no-lulls -bucket -seeds $(call less,20,8)
+	$(SIM) -profile recovery -seeds $(call less,1000,150)
 
 operations-short: ## run fixed sequences of an operator's actions against one application
 	$(OPERATIONS) -sequences 50

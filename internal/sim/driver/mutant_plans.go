@@ -53,6 +53,11 @@ var mutantPlans = map[string]func(*plan.Plan){
 	"stale-isr-believed":            drawRecovery,
 	"first-replica-elected":         drawRecovery,
 	"cut-below-high-watermark-only": crashOnlyCopy,
+	"moved-folder-is-absent":        keptPlan("folders-move-to-new-log-dirs"),
+	"lost-folder-unnoticed":         keptPlan("sole-replica-loses-folder"),
+	"start-needs-no-witness":        keptPlan("lost-mark-and-wrong-start"),
+	"only-isr-asked":                keptPlan("stale-replica-has-damaged-records"),
+	"snapshot-covers-no-damage":     keptPlan("flip-below-metadata-snapshot"),
 	// With fsync a restart loses nothing. Operations need it.
 	"unclean-restart-stays-eligible": func(p *plan.Plan) { p.Settings["ottla.durability"], p.Operations = "page-cache", nil },
 	// The followers must stop between the records of a transaction and its marker.
@@ -89,6 +94,18 @@ var mutantPlans = map[string]func(*plan.Plan){
 }
 
 func drawRecovery(p *plan.Plan) { p.DrawProfile(plan.Recovery) }
+
+// keptPlan takes a plan of the gate with another seed.
+func keptPlan(name string) func(*plan.Plan) {
+	return func(p *plan.Plan) {
+		kept, err := readPlans("internal/sim/testdata/" + name + ".json")
+		if err != nil {
+			panic(err) // the name is wrong
+		}
+		kept[0].Seed, kept[0].Mutant = p.Seed, p.Mutant
+		*p = kept[0]
+	}
+}
 
 // crashOnlyCopy lets the only replica in sync crash before it has saved its high watermark, and stay away.
 func crashOnlyCopy(p *plan.Plan) {
