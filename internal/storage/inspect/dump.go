@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -54,7 +55,13 @@ type DumpOptions struct {
 // name of a segment's folder the topic. For a damaged file it emits the readable part,
 // and then returns a *CorruptError with the position.
 func Dump(name string, o DumpOptions, emit func(DumpLine) error) error {
-	d := &dumper{DumpOptions: o, name: name, emit: emit, base: -1}
+	d := &dumper{DumpOptions: o, name: name, out: emit, base: -1}
+	err := d.file()
+	return cmp.Or(d.stopped, err)
+}
+
+func (d *dumper) file() error {
+	name := d.name
 	base := filepath.Base(name)
 	for _, suffix := range []string{logfile.DeletedSuffix, logfile.CleanedSuffix, logfile.SwapSuffix} {
 		base = strings.TrimSuffix(base, suffix)
@@ -65,7 +72,8 @@ func Dump(name string, o DumpOptions, emit func(DumpLine) error) error {
 	}
 	switch {
 	case logfile.InventoryMarkID(filepath.Base(name)) != 0:
-		return emit(DumpLine{"inventory mark", -1, []DumpField{{"id", fmt.Sprintf("%016x", logfile.InventoryMarkID(filepath.Base(name)))}}})
+		d.emit("inventory mark", -1, []DumpField{{"id", fmt.Sprintf("%016x", logfile.InventoryMarkID(filepath.Base(name)))}})
+		return nil
 	case strings.HasPrefix(base, logfile.JournalFile):
 		return d.journal()
 	case strings.HasSuffix(base, ".checkpoint") || strings.HasSuffix(base, ".checkpoint.part"):
@@ -92,7 +100,15 @@ type dumper struct {
 	DumpOptions
 	name string
 	base int64 // base of the segment, -1: none
-	emit func(DumpLine) error
+	out  func(DumpLine) error
+	// stopped is the error of out, which ends the dump.
+	stopped error
+}
+
+func (d *dumper) emit(kind string, pos int64, fields []DumpField) {
+	if d.stopped == nil {
+		d.stopped = d.out(DumpLine{kind, pos, fields})
+	}
 }
 
 func (d *dumper) corrupt(offset, pos int64, reason string) error {
@@ -119,22 +135,16 @@ func (d *dumper) batches(topic string) error {
 	scan := logfile.NewScanner(f, 0, size, make([]byte, logfile.ScanBytes))
 	next := max(d.base, 0)
 	var damage error
-	for scan.Next() {
+	for d.stopped == nil && scan.Next() {
 		bad := scan.CheckCRC()
 		if bad != nil && !logfile.IsBadCRC(bad) {
 			return bad
 		}
 		b := scan.Header
-		if err := d.emit(batchLine(b, scan.Pos, scan.Size, bad == nil)); err != nil {
-			return err
-		}
+		d.emit("batch", scan.Pos, batchFields(b, scan.Size, bad == nil))
 		next = b.NextOffset()
 		if bad == nil && d.Records {
 			bad = d.records(topic, &scan)
-		}
-		var stopped *emitError
-		if errors.As(bad, &stopped) {
-			return stopped.err
 		}
 		if bad != nil && damage == nil {
 			damage = d.corrupt(b.BaseOffset(), scan.Pos, bad.Error())
@@ -149,7 +159,7 @@ func (d *dumper) batches(topic string) error {
 	return scan.Err
 }
 
-func batchLine(b record.Batch, pos, size int64, valid bool) DumpLine {
+func batchFields(b record.Batch, size int64, valid bool) []DumpField {
 	fields := []DumpField{
 		{"baseOffset", b.BaseOffset()}, {"lastOffset", b.LastOffset()}, {"count", b.Count()},
 		{"baseSequence", b.BaseSequence()}, {"producerId", b.ProducerID()}, {"producerEpoch", b.ProducerEpoch()},
@@ -160,15 +170,10 @@ func batchLine(b record.Batch, pos, size int64, valid bool) DumpLine {
 	} else {
 		fields = append(fields, DumpField{"baseTimestamp", b.BaseTimestamp()})
 	}
-	return DumpLine{"batch", pos, append(fields,
+	return append(fields,
 		DumpField{b.TimestampType().String(), b.MaxTimestamp()}, DumpField{"size", size}, DumpField{"magic", b.Magic()},
-		DumpField{"compresscodec", b.Compression().String()}, DumpField{"crc", b.CRC()}, DumpField{"isvalid", valid})}
+		DumpField{"compresscodec", b.Compression().String()}, DumpField{"crc", b.CRC()}, DumpField{"isvalid", valid})
 }
-
-// emitError is an error of emit, which does not mean damage.
-type emitError struct{ err error }
-
-func (e *emitError) Error() string { return e.err.Error() }
 
 func (d *dumper) records(topic string, scan *logfile.Scanner) error {
 	b, err := scan.ReadBatch()
@@ -197,9 +202,7 @@ func (d *dumper) recordsOf(topic string, b record.Batch) error {
 				fields = append(fields, DumpField{HeaderField + string(h.Key), bytesOrNil(h.Value)})
 			}
 		}
-		if err := d.emit(DumpLine{"record", -1, fields}); err != nil {
-			return &emitError{err}
-		}
+		d.emit("record", -1, fields)
 	}
 	return nil
 }
@@ -235,21 +238,17 @@ func (d *dumper) entries(width int, padded bool, fields func(b []byte) []DumpFie
 		}
 	}
 	buf := make([]byte, logfile.PageEntries*width)
-	for pos := int64(0); pos < end; pos += int64(len(buf)) {
+	for pos := int64(0); pos < end && d.stopped == nil; pos += int64(len(buf)) {
 		n, err := f.ReadAt(buf[:min(int64(len(buf)), end-pos)], pos)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return err
 		}
 		for at := 0; at+width <= n; at += width {
-			if err := d.emit(DumpLine{"entry", pos + int64(at), fields(buf[at : at+width])}); err != nil {
-				return err
-			}
+			d.emit("entry", pos+int64(at), fields(buf[at:at+width]))
 		}
 	}
 	if end < whole {
-		if err := d.emit(DumpLine{"padding", end, []DumpField{{"bytes", whole - end}}}); err != nil {
-			return err
-		}
+		d.emit("padding", end, []DumpField{{"bytes", whole - end}})
 	}
 	if whole < size {
 		return d.corrupt(-1, whole, "the file ends inside an entry")
@@ -305,13 +304,10 @@ func (d *dumper) snapshot() error {
 		if p.NumBatches == 0 {
 			last.LastOffset = logfile.NoOffset
 		}
-		err := d.emit(DumpLine{"producer", int64(logfile.SnapshotHeaderLen + i*logfile.SnapshotEntryLen), []DumpField{
+		d.emit("producer", int64(logfile.SnapshotHeaderLen+i*logfile.SnapshotEntryLen), []DumpField{
 			{"producerId", p.ID}, {"producerEpoch", p.Epoch}, {"lastSequence", p.LastSeq()}, {"lastOffset", last.LastOffset}, {"offsetDelta", last.OffsetDelta},
 			{"lastTimestamp", p.LastTimestamp}, {"coordinatorEpoch", p.CoordinatorEpoch}, {"currentTxnFirstOffset", p.TxnFirst},
-		}})
-		if err != nil {
-			return err
-		}
+		})
 	}
 	return nil
 }
@@ -385,9 +381,7 @@ func (d *dumper) small(base string) error {
 		lines = nil
 	}
 	for _, line := range lines {
-		if err := d.emit(line); err != nil {
-			return err
-		}
+		d.emit(line.Kind, line.Pos, line.Fields)
 	}
 	if damage != nil {
 		return d.corrupt(-1, 0, damage.Error())

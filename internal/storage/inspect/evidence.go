@@ -78,20 +78,21 @@ func ofFileSystem(err error) error {
 }
 
 // expect returns what the folder of a log must contain.
-func (v *verifier) expect(folder string, key logfile.PartitionKey) (logfile.Expected, error) {
+func (v *verifier) expect(folder string, key logfile.PartitionKey) logfile.Expected {
 	if v.own.evidence == nil || key.Topic == logfile.MetadataTopic {
-		return logfile.Expected{}, nil
+		return logfile.Expected{}
 	}
 	var all []*logfile.Evidence
 	for _, d := range v.others {
 		all = append(all, d.evidence)
 	}
 	id, err := logfile.ReadPartitionMetadata(v.FS, folder)
-	return v.own.evidence.Expect(key, id, all), ofFileSystem(err)
+	v.failed(ofFileSystem(err))
+	return v.own.evidence.Expect(key, id, all)
 }
 
 // absent reports the logs whose folder no log dir has. The journal may still bring back a new one.
-func (v *verifier) absent() error {
+func (v *verifier) absent() {
 	lacking := v.own.evidence.Lacking()
 	for _, key := range slices.SortedFunc(maps.Keys(lacking), logfile.PartitionKey.Compare) {
 		name := logfile.PartitionDirName(key.Topic, key.Partition)
@@ -102,21 +103,16 @@ func (v *verifier) absent() error {
 		if batches := v.journaled[key]; moved || len(batches) > 0 && batches[0].BaseOffset() == 0 && v.own.evidence.Points[key] == 0 {
 			continue
 		}
-		if err := v.reportMissing(filepath.Join(v.own.path, name), -1, "the folder is missing, although the partition had records here"); err != nil {
-			return err
-		}
+		v.reportFile(filepath.Join(v.own.path, name), "P12", -1, "the folder is missing, although the partition had records here")
 	}
-	return nil
 }
 
 // judge reports a verdict that would keep the log from leading, and a log start that does not count.
-func (p *partitionCheck) judge() error {
+func (p *partitionCheck) judge() {
 	x := &p.expected
 	start, wrong := x.LogStart(p.folder, p.epochs.Entries)
 	if wrong && !p.clean { // after a clean stop, checkpoints reports it
-		if err := p.reportFile(filepath.Join(p.own.path, logfile.StartOffsetsFile), "its line for "+filepath.Base(p.path)+" is above the log's start"); err != nil {
-			return err
-		}
+		p.reportFile(filepath.Join(p.own.path, logfile.StartOffsetsFile), "P17", -1, "its line for %s is above the log's start", filepath.Base(p.path))
 	}
 	end := max(p.end, start)
 	if batches := p.journaled[p.key]; len(batches) > 0 {
@@ -124,9 +120,8 @@ func (p *partitionCheck) judge() error {
 	}
 	switch v := x.Judge(logfile.Found{Folder: p.folder, Start: start, Intact: end, End: end}); {
 	case v.Condition == logfile.Foreign:
-		return p.reportFile(p.path, v.Reason)
+		p.reportFile(p.path, "P17", -1, "%s", v.Reason)
 	case v.Incomplete() && (x.Entry != nil || !p.clean): // otherwise checkpoints reports it
-		return p.reportMissing(p.path, v.Intact, offsetsMissing(v.Intact, x.Flushed)+", although they were flushed")
+		p.reportFile(p.path, "P12", v.Intact, "%s, although they were flushed", offsetsMissing(v.Intact, x.Flushed))
 	}
-	return nil
 }

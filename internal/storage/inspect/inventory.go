@@ -8,71 +8,36 @@ import (
 	"strings"
 
 	"ottla/internal/storage/logfile"
-	"ottla/internal/vfs"
 )
 
 // inventory reports the small files that contradict the inventory of a log dir.
-func (v *verifier) inventory(dir string) error {
-	if err := v.compareWithOtherDirs(dir); err != nil {
-		return err
+func (v *verifier) inventory(dir string) {
+	meta, err := logfile.ReadMetaProperties(v.FS, dir)
+	v.failed(ofFileSystem(err)) // identity reports damage
+	newer := func(other logDir) bool {
+		return v.own.stored.Sequence < other.stored.Dirs[logfile.FormatID(meta.DirectoryID)]
+	}
+	if i := slices.IndexFunc(v.others, newer); i >= 0 && v.own.stored.Valid {
+		v.reportFile(dir, "P17", -1, "it is an older copy, as the inventory of %s shows", v.others[i].path)
 	}
 	for _, name := range v.own.stored.Damaged {
 		why := "it does not have the checksum that the inventory has for it"
 		if slices.Contains(logfile.InventoryFiles[:], name) {
 			why = "it is damaged, or older than the other copy of the inventory"
 		}
-		if err := v.reportFile(filepath.Join(dir, name), why); err != nil {
-			return err
-		}
+		v.reportFile(filepath.Join(dir, name), "P17", -1, "%s", why)
 	}
-	_, err := logfile.ReadOffsets(v.FS, filepath.Join(dir, logfile.FlushedFile))
-	return v.unreadable(filepath.Join(dir, logfile.FlushedFile), err)
-}
-
-func (v *verifier) compareWithOtherDirs(dir string) error {
-	if !v.own.stored.Valid || len(v.others) == 0 {
-		return nil
-	}
-	meta, _ := logfile.ReadMetaProperties(v.FS, dir) // identity reports the error
-	for _, other := range v.others {
-		if v.own.stored.Sequence < other.stored.Dirs[logfile.FormatID(meta.DirectoryID)] {
-			return v.reportFile(dir, "it is an older copy, as the inventory of "+other.path+" shows")
-		}
-	}
-	return nil
-}
-
-func (v *verifier) reportMissing(name string, offset int64, message string) error {
-	return v.report(Problem{File: name, Invariant: "P12", Segment: -1, Offset: offset, Pos: -1, Message: message})
+	_, err = logfile.ReadOffsets(v.FS, filepath.Join(dir, logfile.FlushedFile))
+	v.unreadable(filepath.Join(dir, logfile.FlushedFile), err)
 }
 
 func offsetsMissing(from, to int64) string {
 	return fmt.Sprintf("the offsets from %d to %d are missing", from, to-1)
 }
 
-func (v *verifier) reportFile(name, message string) error {
-	return v.report(Problem{File: name, Invariant: "P17", Segment: -1, Offset: -1, Pos: -1, Message: message})
-}
-
-// recordedTopicID compares partition.metadata with the inventory.
-func (p *partitionCheck) recordedTopicID() error {
-	e, name := p.expected.Entry, filepath.Join(p.path, logfile.PartitionMetadataFile)
-	if e == nil || e.End == 0 || e.TopicID == [16]byte{} {
-		return nil
-	}
-	data, err := vfs.ReadFile(p.FS, name)
-	if vfs.IgnoreNotExist(err) != nil {
-		return err
-	}
-	if id, _ := logfile.DecodePartitionMetadata(data); id != e.TopicID {
-		return p.reportFile(name, "it does not have the topic id "+logfile.FormatID(e.TopicID))
-	}
-	return nil
-}
-
 // compareRecorded compares the start, the gaps and the leader epochs of a log with the inventory. localStart
 // is that of the evicted records, or 0.
-func (p *partitionCheck) compareRecorded(localStart int64) error {
+func (p *partitionCheck) compareRecorded(localStart int64) {
 	e := p.expected.Entry
 	start, first, found := max(e.Start, localStart), p.end, p.epochs.Entries
 	if len(p.folder.Bases) > 0 {
@@ -84,15 +49,12 @@ func (p *partitionCheck) compareRecorded(localStart int64) error {
 	}
 	for _, gap := range missing {
 		if from := max(gap.From, start); !logfile.Covers(e.Gaps, from, gap.To) {
-			if err := p.reportMissing(p.path, from, offsetsMissing(from, gap.To)); err != nil {
-				return err
-			}
+			p.reportFile(p.path, "P12", from, "%s", offsetsMissing(from, gap.To))
 		}
 	}
 	if !e.HasEpochs(found, start, p.clean) {
-		return p.reportFile(filepath.Join(p.path, logfile.LeaderEpochsFile), "it does not have the leader epochs that the inventory has")
+		p.reportFile(p.file(logfile.LeaderEpochsFile), "P17", -1, "it does not have the leader epochs that the inventory has")
 	}
-	return nil
 }
 
 // belowRecoveryPoint tells whether the inventory shows that a segment was complete and in use before a crash.
@@ -115,19 +77,6 @@ func (p *partitionCheck) evicted() bool {
 // its producers in a snapshot.
 func (c *segmentCheck) afterCompaction() bool {
 	return c.partitionCheck.clean && c.expected.Entry != nil && c.base >= c.expected.Entry.Cleaned && slices.Contains(c.folder.Snapshots, c.base)
-}
-
-// removals verifies .ottla_removals, if it exists.
-func (v *verifier) removals(folder string) error {
-	name := filepath.Join(folder, logfile.RemovalsFile)
-	data, err := vfs.ReadFile(v.FS, name)
-	if err != nil {
-		return vfs.IgnoreNotExist(err)
-	}
-	if err := logfile.CheckText(data); err != nil {
-		return v.reportFile(name, err.Error())
-	}
-	return nil
 }
 
 // dumpInventory returns the lines of a copy of the inventory.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
@@ -35,7 +34,7 @@ type segmentCheck struct {
 
 func (p *partitionCheck) newSegmentCheck(base int64, last bool) *segmentCheck {
 	file := func(suffix string) *logfile.File {
-		return p.files.File(filepath.Join(p.path, logfile.SegmentName(base, suffix)))
+		return p.files.File(p.file(logfile.SegmentName(base, suffix)))
 	}
 	return &segmentCheck{
 		partitionCheck: p, base: base, last: last, from: p.end, clean: p.clean || p.belowRecoveryPoint(base),
@@ -48,46 +47,36 @@ func (p *partitionCheck) newSegmentCheck(base int64, last bool) *segmentCheck {
 
 // segment verifies the batches of a segment, its indexes and the snapshot at
 // its base.
-func (p *partitionCheck) segment(base int64, last bool) error {
+func (p *partitionCheck) segment(base int64, last bool) {
 	if base > p.end {
 		p.gaps = append(p.gaps, logfile.Span{From: p.end, To: base})
 		p.producers.Reset() // the missing batches may have ended their transactions
 		p.known = false
 	}
-	if err := p.snapshot(base); err != nil {
-		return err
-	}
+	p.snapshot(base)
 	if base == p.folder.Bases[0] {
 		p.known = p.known || base == 0
 	}
 	c := p.newSegmentCheck(base, last)
 	defer p.files.CloseIdle()
 	if base < p.end {
-		if err := c.problem("P2", base, -1, "the segment before it reaches to offset %d", p.end); err != nil {
-			return err
-		}
+		c.problem("P2", base, -1, "the segment before it reaches to offset %d", p.end)
 	}
 	p.end, p.aborted, p.abortMarkers = max(p.end, base), nil, make(map[int64]endedTxn)
 	c.size = p.folder.Sizes[logfile.SegmentName(base, logfile.LogSuffix)]
 	c.max = c.timeIndex.None()
-	if err := c.readIndexes(); err != nil {
-		return err
-	}
-	if err := c.batches(); err != nil {
-		return err
-	}
-	if err := c.indexEnds(); err != nil {
-		return err
-	}
-	return c.transactions()
+	c.readIndexes()
+	c.batches()
+	c.indexEnds()
+	c.transactions()
 }
 
-func (c *segmentCheck) problem(invariant string, offset, pos int64, format string, args ...any) error {
-	return c.report(Problem{File: c.file.Path(), Invariant: invariant, Segment: c.base, Offset: offset, Pos: pos, Message: fmt.Sprintf(format, args...)})
+func (c *segmentCheck) problem(invariant string, offset, pos int64, format string, args ...any) {
+	c.report(Problem{File: c.file.Path(), Invariant: invariant, Segment: c.base, Offset: offset, Pos: pos, Message: fmt.Sprintf(format, args...)})
 }
 
 // readIndexes reads the entries into memory. The maximum of 2 GiB of log needs 5 MiB.
-func (c *segmentCheck) readIndexes() error {
+func (c *segmentCheck) readIndexes() {
 	for _, x := range []struct {
 		suffix string
 		index  *logfile.Index
@@ -103,14 +92,10 @@ func (c *segmentCheck) readIndexes() error {
 		case !exists && (x.suffix == logfile.TxnIndexSuffix || c.last && !c.clean):
 			continue // the last segment's indexes are written at shutdown
 		case !exists:
-			if err := c.report(Problem{File: name, Invariant: "P9", Segment: c.base, Offset: -1, Pos: -1, Message: "it is missing"}); err != nil {
-				return err
-			}
+			c.report(Problem{File: name, Invariant: "P9", Segment: c.base, Offset: -1, Pos: -1, Message: "it is missing"})
 			continue
 		case size%int64(x.index.Width) != 0 && c.clean:
-			if err := c.report(Problem{File: name, Invariant: "P9", Segment: c.base, Offset: -1, Pos: size, Message: "it ends inside an entry"}); err != nil {
-				return err
-			}
+			c.report(Problem{File: name, Invariant: "P9", Segment: c.base, Offset: -1, Pos: size, Message: "it ends inside an entry"})
 		}
 		x.index.Count = int(size) / x.index.Width
 		x.index.Written = x.index.Count
@@ -118,12 +103,11 @@ func (c *segmentCheck) readIndexes() error {
 			x.add(b)
 			return nil
 		})
-		if err != nil && !errors.Is(err, io.EOF) {
-			return err
+		if !errors.Is(err, io.EOF) {
+			c.failed(err)
 		}
 	}
 	c.dropPadding()
-	return nil
 }
 
 // dropPadding drops the zeros that Kafka leaves at the end of the indexes of a
@@ -141,77 +125,60 @@ func (c *segmentCheck) dropPadding() {
 }
 
 // batches walks the segment.
-func (c *segmentCheck) batches() error {
+func (c *segmentCheck) batches() {
 	h, err := c.file.Acquire()
-	if err != nil {
-		return err
+	if c.failed(err) {
+		return
 	}
 	defer c.file.Release()
 	scan := logfile.NewScanner(h, 0, c.size, c.buf)
-	for scan.Next() {
-		if err := c.batch(&scan); err != nil {
-			return err
-		}
+	for !c.done() && scan.Next() {
+		c.batch(&scan)
 	}
-	switch {
-	case scan.Err == nil:
-		return nil
-	case errors.Is(scan.Err, logfile.ErrTorn) || errors.Is(scan.Err, logfile.ErrBadHeader):
-		if c.last && !c.clean {
-			return nil // recovery truncates it
-		}
-		return c.problem("P5", c.end, scan.Pos, "%v", scan.Err)
+	if !errors.Is(scan.Err, logfile.ErrTorn) && !errors.Is(scan.Err, logfile.ErrBadHeader) {
+		c.failed(scan.Err)
+	} else if !c.last || c.clean { // otherwise recovery truncates it
+		c.problem("P5", c.end, scan.Pos, "%v", scan.Err)
 	}
-	return scan.Err
 }
 
 // batch verifies one batch and adds it to the replayed state.
-func (c *segmentCheck) batch(scan *logfile.Scanner) error {
+func (c *segmentCheck) batch(scan *logfile.Scanner) {
 	b := scan.Header
 	base, last := b.BaseOffset(), b.LastOffset()
 	c.compacted = c.compacted || base > c.end || b.Count() <= b.LastOffsetDelta() || b.HasDeleteHorizon()
 	switch {
 	case base < c.end:
-		if err := c.problem("P2", base, scan.Pos, "the batch before it reaches to offset %d", c.end); err != nil {
-			return err
-		}
+		c.problem("P2", base, scan.Pos, "the batch before it reaches to offset %d", c.end)
 	case last < c.base || last-c.base > logfile.MaxRelativeOffset:
-		if err := c.problem("P9", base, scan.Pos, "its last offset %d is too far from the segment's base", last); err != nil {
-			return err
-		}
+		c.problem("P9", base, scan.Pos, "its last offset %d is too far from the segment's base", last)
 	}
 	if b.LeaderEpoch() < c.epoch {
-		if err := c.problem("P4", base, scan.Pos, "its leader epoch %d follows %d", b.LeaderEpoch(), c.epoch); err != nil {
-			return err
-		}
+		c.problem("P4", base, scan.Pos, "its leader epoch %d follows %d", b.LeaderEpoch(), c.epoch)
 	}
 	if at := c.epochs.At(base); c.clean && at != logfile.NoEpoch && b.LeaderEpoch() != logfile.NoEpoch && at != b.LeaderEpoch() {
-		if err := c.problem("P4", base, scan.Pos, "its leader epoch is %d, that of the checkpoint %d", b.LeaderEpoch(), at); err != nil {
-			return err
-		}
+		c.problem("P4", base, scan.Pos, "its leader epoch is %d, that of the checkpoint %d", b.LeaderEpoch(), at)
 	}
-	if err := c.content(scan); err != nil {
-		return err
-	}
+	c.content(scan)
 	b = scan.Header
 	c.end, c.epoch = last+1, b.LeaderEpoch()
 	if b.MaxTimestamp() > c.max.Timestamp {
 		c.max = logfile.TimeEntry{Timestamp: b.MaxTimestamp(), Offset: last}
 	}
-	return c.indexed(scan.Pos, last)
+	c.indexed(scan.Pos, last)
 }
 
 // content verifies the CRC and the records, and updates the producer state.
-func (c *segmentCheck) content(scan *logfile.Scanner) error {
-	if err := scan.CheckCRC(); err != nil {
-		if !logfile.IsBadCRC(err) {
-			return err
-		}
-		return c.problem("P5", scan.Header.BaseOffset(), scan.Pos, "%v", err)
+func (c *segmentCheck) content(scan *logfile.Scanner) {
+	if err := scan.CheckCRC(); logfile.IsBadCRC(err) {
+		c.problem("P5", scan.Header.BaseOffset(), scan.Pos, "%v", err)
+		return
+	} else if c.failed(err) {
+		return
 	}
 	end, timestamp, err := scan.Marker(c.Codecs)
-	if err != nil {
-		return err
+	if c.failed(err) {
+		return
 	}
 	b := scan.Header
 	c.noteTxn(b, end)
@@ -222,118 +189,104 @@ func (c *segmentCheck) content(scan *logfile.Scanner) error {
 		}
 	}
 	if c.Headers {
-		return nil
+		return
 	}
 	b, err = scan.ReadBatch()
-	if err != nil {
-		return err
+	if c.failed(err) {
+		return
 	}
-	return c.records(b, scan.Pos)
+	c.records(b, scan.Pos)
 }
 
 // records verifies the records of a batch: offset deltas that ascend within
 // the batch (P6), and the largest timestamp (P8).
-func (c *segmentCheck) records(b record.Batch, pos int64) error {
+func (c *segmentCheck) records(b record.Batch, pos int64) {
 	delta, largest := int32(-1), record.NoTimestamp
 	for r, err := range b.Records(c.Codecs) {
 		if err != nil {
-			return c.problem("P6", b.BaseOffset(), pos, "%v", err)
+			c.problem("P6", b.BaseOffset(), pos, "%v", err)
+			return
 		}
 		if r.OffsetDelta <= delta || r.OffsetDelta > b.LastOffsetDelta() {
-			return c.problem("P6", r.Offset, pos, "offset delta %d follows %d in a batch up to %d", r.OffsetDelta, delta, b.LastOffsetDelta())
+			c.problem("P6", r.Offset, pos, "offset delta %d follows %d in a batch up to %d", r.OffsetDelta, delta, b.LastOffsetDelta())
+			return
 		}
 		delta, largest = r.OffsetDelta, max(largest, r.Timestamp)
 	}
 	if b.TimestampType() == record.CreateTime && b.Count() == b.LastOffsetDelta()+1 && largest != b.MaxTimestamp() {
-		return c.problem("P8", b.BaseOffset(), pos, "its largest timestamp is %d, its header says %d", largest, b.MaxTimestamp())
+		c.problem("P8", b.BaseOffset(), pos, "its largest timestamp is %d, its header says %d", largest, b.MaxTimestamp())
 	}
-	return nil
 }
 
 // indexed verifies the index entries up to a batch.
-func (c *segmentCheck) indexed(pos, last int64) error {
-	if err := c.offsetEntries(pos, last); err != nil {
-		return err
-	}
+func (c *segmentCheck) indexed(pos, last int64) {
+	c.offsetEntries(pos, last)
 	for c.nextTime < len(c.times) && c.times[c.nextTime].Offset <= last {
 		e := c.times[c.nextTime]
 		c.nextTime++
 		if e != c.max {
-			if err := c.indexProblem(&c.timeIndex.Index, c.nextTime-1, e.Offset, "entry %d says timestamp %d, the batches up to there %d at offset %d", c.nextTime-1, e.Timestamp, c.max.Timestamp, c.max.Offset); err != nil {
-				return err
-			}
+			c.indexProblem(&c.timeIndex.Index, c.nextTime-1, e.Offset, "entry %d says timestamp %d, the batches up to there %d at offset %d", c.nextTime-1, e.Timestamp, c.max.Timestamp, c.max.Offset)
 		}
 	}
-	return nil
 }
 
 // offsetEntries verifies offset index entries. Ottla and Kafka since 4.1 write an
 // entry that points to the batch with that last offset. Older Kafka versions point to
 // the first of several batches appended together, and store the last offset of the
 // last one. Either way, a reader that starts there finds every later batch.
-func (c *segmentCheck) offsetEntries(pos, last int64) error {
-	wrong := func(n int) error {
+func (c *segmentCheck) offsetEntries(pos, last int64) {
+	wrong := func(n int) {
 		e := c.offsets[n]
-		return c.indexProblem(&c.offsetIndex.Index, n, e.Offset, "entry %d leads to byte %d, where no batch with that last offset lies", n, e.Pos)
+		c.indexProblem(&c.offsetIndex.Index, n, e.Offset, "entry %d leads to byte %d, where no batch with that last offset lies", n, e.Pos)
 	}
 	for c.nextOffset < len(c.offsets) && c.offsets[c.nextOffset].Pos <= pos {
 		e := c.offsets[c.nextOffset]
 		if c.ahead {
-			if err := wrong(c.nextOffset - 1); err != nil {
-				return err
-			}
+			wrong(c.nextOffset - 1)
 		}
 		c.nextOffset++
 		c.ahead = e.Pos == pos && e.Offset > last
 		if e.Pos != pos || e.Offset < last {
-			if err := wrong(c.nextOffset - 1); err != nil {
-				return err
-			}
+			wrong(c.nextOffset - 1)
 		}
 	}
 	if !c.ahead {
-		return nil
+		return
 	}
 	e := c.offsets[c.nextOffset-1]
 	c.ahead = e.Offset > last
 	if e.Offset < last {
-		return wrong(c.nextOffset - 1)
+		wrong(c.nextOffset - 1)
 	}
-	return nil
 }
 
-func (c *segmentCheck) indexProblem(x *logfile.Index, entry int, offset int64, format string, args ...any) error {
+func (c *segmentCheck) indexProblem(x *logfile.Index, entry int, offset int64, format string, args ...any) {
 	name := x.File.Path()
-	return c.report(Problem{File: name, Invariant: "P9", Segment: c.base, Offset: offset, Pos: int64(entry * x.Width), Message: fmt.Sprintf(format, args...)})
+	c.report(Problem{File: name, Invariant: "P9", Segment: c.base, Offset: offset, Pos: int64(entry * x.Width), Message: fmt.Sprintf(format, args...)})
 }
 
 // indexEnds reports entries after the last batch. It also reports a time index that
 // lacks the largest timestamp of a finished segment.
-func (c *segmentCheck) indexEnds() error {
+func (c *segmentCheck) indexEnds() {
 	if !c.clean && c.last {
-		return nil
+		return
 	}
 	if c.ahead {
 		c.nextOffset--
 	}
 	if c.nextOffset < len(c.offsets) {
-		if err := c.indexProblem(&c.offsetIndex.Index, c.nextOffset, c.offsets[c.nextOffset].Offset, "entry %d leads behind the last batch", c.nextOffset); err != nil {
-			return err
-		}
+		c.indexProblem(&c.offsetIndex.Index, c.nextOffset, c.offsets[c.nextOffset].Offset, "entry %d leads behind the last batch", c.nextOffset)
 	}
 	if c.nextTime < len(c.times) {
-		if err := c.indexProblem(&c.timeIndex.Index, c.nextTime, c.times[c.nextTime].Offset, "entry %d is about an offset behind the last batch", c.nextTime); err != nil {
-			return err
-		}
+		c.indexProblem(&c.timeIndex.Index, c.nextTime, c.times[c.nextTime].Offset, "entry %d is about an offset behind the last batch", c.nextTime)
 	}
 	largest := c.timeIndex.None()
 	if n := len(c.times); n > 0 {
 		largest = c.times[n-1]
 	}
 	if c.clean && largest.Timestamp != c.max.Timestamp {
-		return c.indexProblem(&c.timeIndex.Index, len(c.times), c.max.Offset, "its last timestamp is %d, the segment's largest %d", largest.Timestamp, c.max.Timestamp)
+		c.indexProblem(&c.timeIndex.Index, len(c.times), c.max.Offset, "its last timestamp is %d, the segment's largest %d", largest.Timestamp, c.max.Timestamp)
 	}
-	return nil
 }
 
 // noteTxn collects the state needed to verify a compacted segment's transaction index.
@@ -352,49 +305,53 @@ func (c *segmentCheck) noteTxn(b record.Batch, end *record.EndTxnMarker) {
 // compactedTransactions verifies the transaction index of a segment that may be
 // compacted. Every entry must match an existing ABORT marker. Every aborted
 // transaction with remaining records must have an entry.
-func (c *segmentCheck) compactedTransactions(found []logfile.AbortedTxn) error {
+func (c *segmentCheck) compactedTransactions(found []logfile.AbortedTxn) {
 	told := make(map[int64]bool)
 	for i, t := range found {
 		if ended, ok := c.abortMarkers[t.Last]; !ok || ended.producerID != t.ProducerID || t.First >= t.Last {
-			return c.indexProblem(&c.txnIndex.Index, i, t.Last, "entry %d is about no aborted transaction", i)
+			c.indexProblem(&c.txnIndex.Index, i, t.Last, "entry %d is about no aborted transaction", i)
+			return
 		}
 		told[t.Last] = true
 	}
 	for last, ended := range c.abortMarkers {
 		if ended.records && !told[last] {
-			return c.indexProblem(&c.txnIndex.Index, len(found), last, "records of a transaction of producer %d were aborted but it is not there", ended.producerID)
+			c.indexProblem(&c.txnIndex.Index, len(found), last, "records of a transaction of producer %d were aborted but it is not there", ended.producerID)
+			return
 		}
 	}
-	return nil
 }
 
 // transactions compares the transaction index with the ABORT markers (T11).
-func (c *segmentCheck) transactions() error {
+func (c *segmentCheck) transactions() {
 	if !c.known || !c.clean {
-		return nil
+		return
 	}
 	var found []logfile.AbortedTxn
 	err := c.txnIndex.Entries(func(_ int, b []byte) error {
 		found = append(found, logfile.DecodeAbortedTxn(b))
 		return nil
 	})
-	if err != nil {
-		return err
+	if c.failed(err) {
+		return
 	}
 	if c.compacted && !c.afterCompaction() {
-		return c.compactedTransactions(found)
+		c.compactedTransactions(found)
+		return
 	}
 	for i := range max(len(found), len(c.aborted)) {
 		switch {
 		case i >= len(found):
-			return c.indexProblem(&c.txnIndex.Index, i, c.aborted[i].Last, "the transaction of producer %d that begins at %d was aborted but is not there", c.aborted[i].ProducerID, c.aborted[i].First)
+			c.indexProblem(&c.txnIndex.Index, i, c.aborted[i].Last, "the transaction of producer %d that begins at %d was aborted but is not there", c.aborted[i].ProducerID, c.aborted[i].First)
+			return
 		case i >= len(c.aborted):
-			return c.indexProblem(&c.txnIndex.Index, i, found[i].Last, "entry %d is about no aborted transaction", i)
+			c.indexProblem(&c.txnIndex.Index, i, found[i].Last, "entry %d is about no aborted transaction", i)
+			return
 		case !c.aborted[i].StoredAs(found[i], c.end):
-			return c.indexProblem(&c.txnIndex.Index, i, found[i].Last, "entry %d is %s, the batches say %s", i, formatTxn(found[i]), formatTxn(c.aborted[i]))
+			c.indexProblem(&c.txnIndex.Index, i, found[i].Last, "entry %d is %s, the batches say %s", i, formatTxn(found[i]), formatTxn(c.aborted[i]))
+			return
 		}
 	}
-	return nil
 }
 
 func formatTxn(t logfile.AbortedTxn) string {

@@ -282,6 +282,14 @@ func (s *Producers) Load(p Producer) {
 	}
 }
 
+// ProducersOf returns the state that a snapshot has.
+func ProducersOf(list []Producer) (s Producers) {
+	for _, p := range list {
+		s.Load(p)
+	}
+	return s
+}
+
 // Sorted lists the producers by id.
 func (s *Producers) Sorted() []Producer {
 	list := make([]Producer, 0, len(s.ByID))
