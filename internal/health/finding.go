@@ -116,3 +116,11 @@ func (s Scope) Select(findings []Finding) (selected []Finding) {
 	}
 	return selected
 }
+
+// IfAnyTopic returns the finding with its topics sorted and each once, or nothing if it has no topic.
+func (f Finding) IfAnyTopic() []Finding {
+	if f.Topics = slices.Compact(slices.Sorted(slices.Values(f.Topics))); len(f.Topics) == 0 {
+		return nil
+	}
+	return []Finding{f}
+}

@@ -33,8 +33,5 @@ func (m *Manager) doubtWarnings(node int32) []health.Finding {
 			w.Detail = max(w.Detail, fmt.Sprintf("the folder %s-%d is missing or cannot be opened", k.topic, k.partition))
 		}
 	}
-	if w.Topics = slices.Compact(slices.Sorted(slices.Values(w.Topics))); len(w.Topics) == 0 {
-		return nil
-	}
-	return []health.Finding{w}
+	return w.IfAnyTopic()
 }

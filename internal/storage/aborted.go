@@ -204,21 +204,16 @@ type txnPlan struct {
 	evicted, compacted bool
 	short              bool  // the segment has lost its last batches
 	below              int64 // upper limit of offsets, excluded
-	epoch              int32 // the latest epoch
 	generation         uint64
 }
 
 // planTxns returns the plan for the segment with a number. The caller holds mu.
 func (l *Log) planTxns(i int) txnPlan {
 	s := l.segments[i]
-	p := txnPlan{
+	return txnPlan{
 		s: s, inFile: s.txns.TailStart(), tail: slices.Clone(s.txns.Tail), size: s.size, foreign: s.foreignTxns, earlier: l.segments[:i],
-		evicted: l.evictedTo > 0, compacted: s.base < l.cleaned, below: l.end, epoch: l.latestEpoch(), generation: l.generation,
+		evicted: l.evictedTo > 0, compacted: s.base < l.cleaned, below: l.upper(i), generation: l.generation,
 	}
-	if i+1 < len(l.segments) {
-		p.below = l.segments[i+1].base
-	}
-	return p
 }
 
 // entries visits the entries of file and tail.
@@ -305,16 +300,13 @@ func (l *Log) verifyForeignTxns(p *txnPlan) error {
 func (l *Log) producersAt(p *txnPlan) (_ []logfile.Producer, exact bool, _ error) {
 	segments := append(slices.Clip(p.earlier), p.s)
 	var state logfile.Producers
-	state.Reset()
 	from := len(segments)
 	for !exact && from > 0 {
 		from--
 		data, err := vfs.ReadFile(l.env.fs, l.snapshotPath(segments[from].base))
 		list, why := logfile.DecodeSnapshot(data)
 		if exact = err == nil && why == ""; exact {
-			for _, x := range list {
-				state.Load(x)
-			}
+			state = logfile.ProducersOf(list)
 		}
 	}
 	for _, d := range l.Damaged() {
@@ -343,12 +335,7 @@ func (l *Log) foldAborted(p *txnPlan, start []logfile.Producer, check bool) (mad
 	defer p.s.file.Release()
 	buf := l.env.scan.Get().(*[]byte)
 	defer l.env.scan.Put(buf)
-	var state logfile.Producers
-	state.Reset()
-	for _, x := range start {
-		state.Load(x)
-	}
-	next := p.s.base
+	state, next := logfile.ProducersOf(start), p.s.base
 	scan, o := logfile.NewScanner(h, 0, p.size, *buf), l.orderOf(p.s, h)
 	for o.Next(&scan) {
 		if check {

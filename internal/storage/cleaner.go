@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -151,27 +152,17 @@ func (p *cleanPass) next(i int) int64 {
 func (p *cleanPass) mapKeysOf(s *segment, txns *cleanedTxns) (full bool, err error) {
 	pos := int64(0)
 	if s.base < p.dirty {
-		if pos, err = p.log.indexedPos(s, p.dirty); err != nil {
+		if pos, err = p.log.position(s, p.dirty); err != nil {
 			return false, err
 		}
 	}
 	err = p.walk(s, pos, func(b record.Batch, _ int64) error {
 		if full, err = noteKeys(p.keys, txns, b, p.dirty); err != nil || full {
-			return stopUnless(err)
+			return cmp.Or(err, errStopWalk)
 		}
 		return nil
 	})
 	return full, err
-}
-
-// errStopWalk ends a scan without an error.
-var errStopWalk = errors.New("enough")
-
-func stopUnless(err error) error {
-	if err != nil {
-		return err
-	}
-	return errStopWalk
 }
 
 // noteKeys adds the committed keys of a batch to the map, from the offset dirty on.
@@ -383,20 +374,4 @@ func (l *Log) lastOfProducers() map[int64]lastOfProducer {
 		last[id] = x
 	}
 	return last
-}
-
-// indexedPos returns the position of the first batch that ends at or above an offset, or the end of the segment.
-func (l *Log) indexedPos(s *segment, offset int64) (int64, error) {
-	h, err := s.file.Acquire()
-	if err != nil {
-		return 0, l.readFailed(err)
-	}
-	defer s.file.Release()
-	l.mu.Lock()
-	t, size := l.seek(s, offset), s.size
-	l.mu.Unlock()
-	if err = l.resolve(s, &t, h, size); errors.Is(err, errNotHere) {
-		return size, nil
-	}
-	return t.pos, err
 }

@@ -144,9 +144,7 @@ func (l *Log) recoverable(limit int64) int64 {
 	defer d.movingPoints.Unlock()
 	l.write.Lock()
 	defer l.write.Unlock()
-	d.mu.Lock()
-	limit = min(limit, d.points[l.key()])
-	d.mu.Unlock()
+	limit = min(limit, d.pointOnDisk(l))
 	for _, s := range slices.Backward(l.segments) {
 		if s.base <= limit && l.hasSnapshot(s.base) && !slices.Contains(l.snapshots.unsynced, s.base) {
 			return s.base
@@ -245,11 +243,8 @@ func (c *Cleaner) once(skip map[*Log]bool) (passed, more bool, err error) {
 // ignores the error if the log was truncated or closed meanwhile. It returns the error if the disk is
 // full or the dir is offline. Otherwise the log itself is the cause, and is excluded from compaction.
 func (l *Log) cleaningFailed(err error, generation uint64) error {
-	l.mu.Lock()
-	truncated := l.generation != generation
-	l.mu.Unlock()
 	switch {
-	case truncated || errors.Is(err, errCleaningAborted) || isClosed(err):
+	case l.currentGeneration() != generation || errors.Is(err, errCleaningAborted) || isClosed(err):
 		return nil
 	case l.dir.failed() != nil || IsTransient(err):
 		return err

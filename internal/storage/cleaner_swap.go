@@ -145,5 +145,3 @@ func renameAll(segments []*segment, suffix string, files func(*segment) []*logfi
 
 func (s *segment) logFile() []*logfile.File    { return s.existing()[:1] }
 func (s *segment) indexFiles() []*logfile.File { return s.existing()[1:] }
-
-func hasSuffix(path, suffix string) bool { return strings.HasSuffix(path, suffix) }

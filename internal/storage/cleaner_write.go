@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"os"
+	"strings"
 
 	"ottla/internal/iosched"
 	"ottla/internal/record"
@@ -259,7 +260,7 @@ func (p *cleanPass) removeUnfinished(fresh []*segment) error {
 	for _, swapped := range []bool{true, false} {
 		for _, s := range fresh {
 			for _, f := range s.all() {
-				if path := f.Path(); hasSuffix(path, logfile.SwapSuffix) == swapped {
+				if path := f.Path(); strings.HasSuffix(path, logfile.SwapSuffix) == swapped {
 					errs = append(errs, f.Remove())
 				}
 			}

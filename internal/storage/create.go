@@ -227,14 +227,7 @@ func (l *Log) retireFolder(end fate) ([]trashItem, error) {
 	if err := l.leaveJournal(); err != nil {
 		return nil, err
 	}
-	l.mu.Lock()
-	l.closed = logfile.ErrClosed
-	l.setCounted(producerCount{})
-	l.countSegments(0)
-	for _, s := range l.segments {
-		s.retire()
-	}
-	l.mu.Unlock()
+	l.markClosed(logfile.ErrClosed)
 	if l.unmade && !l.halfMade {
 		return nil, nil
 	}

@@ -257,7 +257,6 @@ func (l *Log) learnGap(s *segment, from int64, generation uint64) (bool, error) 
 	if err != nil {
 		return false, err
 	}
-	path := s.file.Path()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.generation != generation {
@@ -273,7 +272,7 @@ func (l *Log) learnGap(s *segment, from int64, generation uint64) (bool, error) 
 		l.addGap(end, next.base)
 		return false, nil
 	}
-	l.addDamage(s, Damage{File: path, Segment: s.base, From: end, To: next.base, Pos: s.size, End: s.size, Reason: gapReason(next.base)})
+	l.addDamage(s, Damage{File: s.file.Path(), Segment: s.base, From: end, To: next.base, Pos: s.size, End: s.size, Reason: gapReason(next.base)})
 	return true, nil
 }
 
@@ -290,7 +289,7 @@ func (l *Log) endOf(s, next *segment, from int64) (end int64, compacted bool, er
 	compacted = l.config.Load().Compact
 	for _, x := range []*segment{s, next} {
 		expect := logfile.NoOffset
-		err = l.walk(x, func(scan *logfile.Scanner) error {
+		err = l.walk(x, 0, l.env.scan, func(scan *logfile.Scanner) error {
 			b := scan.Header
 			afterHole := x.hasHole(func(hole logfile.Span) bool { return hole.To == scan.Pos })
 			compacted = compacted || expect >= 0 && b.BaseOffset() > expect && !afterHole || b.Count() <= b.LastOffsetDelta()

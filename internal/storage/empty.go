@@ -55,13 +55,10 @@ func (l *Log) surroundings(offset int64) surroundings {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	last, _ := l.epochs.Latest()
-	at := surroundings{l.end, l.end, offset <= last.Start || offset < l.active().base}
+	at := surroundings{l.end, l.upper(floor(l.segments, offset)), offset <= last.Start || offset < l.active().base}
 	e := l.epochs.Entries
 	if i := sort.Search(len(e), func(i int) bool { return e[i].Start > offset }); i < len(e) {
 		at.epochEnd = e[i].Start
-	}
-	if i := floor(l.segments, offset) + 1; i < len(l.segments) {
-		at.segmentEnd = l.segments[i].base
 	}
 	return at
 }

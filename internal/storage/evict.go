@@ -138,41 +138,6 @@ func (l *Log) SegmentBase(offset int64) int64 {
 	return l.segments[floor(l.segments, offset)].base
 }
 
-// BytesFrom returns the size of the batches on disk from an offset on, and the number of
-// segments that have them. It reads only for an offset inside a segment. If that fails, the
-// whole segment counts.
-func (l *Log) BytesFrom(offset int64) (bytes int64, segments int) {
-	l.mu.Lock()
-	if offset >= l.end {
-		l.mu.Unlock()
-		return 0, 0
-	}
-	rest := l.segments[floor(l.segments, offset):]
-	for _, s := range rest {
-		bytes += s.size
-		if s.size > 0 {
-			segments++
-		}
-	}
-	first := rest[0]
-	size, at := first.size, l.seek(first, offset)
-	l.mu.Unlock()
-	if offset <= first.base {
-		return bytes, segments
-	}
-	h, err := first.file.Acquire()
-	if err != nil {
-		return bytes, segments
-	}
-	defer first.file.Release()
-	if err := l.resolve(first, &at, h, size); err == nil {
-		bytes -= at.pos
-	} else if errors.Is(err, errNotHere) && size > 0 {
-		bytes, segments = bytes-size, segments-1
-	}
-	return bytes, segments
-}
-
 // Epochs returns the leader epochs from the log start on.
 func (l *Log) Epochs() []logfile.EpochEntry {
 	l.mu.Lock()

@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"math"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -66,15 +67,17 @@ func finishSwaps(f logfile.Folder, fsys vfs.FS, path string) (changed bool, err 
 	if err != nil {
 		return false, err
 	}
+	removeFile := func(name string) error { return vfs.IgnoreNotExist(fsys.Remove(name)) }
+	rename := func(name string) error { return fsys.Rename(name, strings.TrimSuffix(name, logfile.SwapSuffix)) }
 	steps := []struct {
 		names []string
 		do    func(name string) error
 	}{
-		{remove, func(name string) error { return vfs.IgnoreNotExist(fsys.Remove(name)) }},
-		{cleaned, func(name string) error { return vfs.IgnoreNotExist(fsys.Remove(name)) }},
-		{replaced, func(name string) error { return vfs.IgnoreNotExist(fsys.Remove(name)) }},
-		{withSuffix(swaps, logfile.LogSuffix+logfile.SwapSuffix, true), func(name string) error { return fsys.Rename(name, strings.TrimSuffix(name, logfile.SwapSuffix)) }},
-		{withSuffix(swaps, logfile.LogSuffix+logfile.SwapSuffix, false), func(name string) error { return fsys.Rename(name, strings.TrimSuffix(name, logfile.SwapSuffix)) }},
+		{remove, removeFile},
+		{cleaned, removeFile},
+		{replaced, removeFile},
+		{withSuffix(swaps, logfile.LogSuffix+logfile.SwapSuffix, true), rename},
+		{withSuffix(swaps, logfile.LogSuffix+logfile.SwapSuffix, false), rename},
 	}
 	for _, step := range steps {
 		for _, name := range step.names {
@@ -154,14 +157,11 @@ func replacedBy(f logfile.Folder, fsys vfs.FS, path string, swaps []string) ([]s
 
 // nextOffset returns the offset after the last batch of a segment's file.
 func nextOffset(fsys vfs.FS, name string, base int64) (int64, error) {
-	files := logfile.NewFileCache(fsys, 0, 0)
-	f := files.File(name)
-	defer f.Retire()
-	h, err := f.Acquire()
+	h, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return 0, err
 	}
-	defer f.Release()
+	defer func() { _ = h.Close() }() // it was only read
 	size, err := h.Size()
 	if err != nil {
 		return 0, err
@@ -237,15 +237,8 @@ func (r *recovery) checkIndexFiles(number int, s *segment) error {
 func (l *Log) rebuildIndexes(s *segment) error {
 	s.resetIndexes(false)
 	s.wrongTimes = false
-	h, err := s.file.Acquire()
-	if err != nil {
-		return err
-	}
-	defer s.file.Release()
-	buf := l.env.scan.Get().(*[]byte)
-	defer l.env.scan.Put(buf)
 	c := l.config.Load()
-	err = l.walkValid(s, h, *buf, func(scan *logfile.Scanner) bool {
+	err := l.walkValid(s, func(scan *logfile.Scanner) bool {
 		s.note(scan.Header, scan.Pos, c.IndexIntervalBytes, c.SegmentIndexBytes)
 		return true
 	})

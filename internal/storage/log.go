@@ -197,11 +197,7 @@ func (l *Log) TP() TopicPartition {
 }
 
 // Path returns the folder of the partition.
-func (l *Log) Path() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.path
-}
+func (l *Log) Path() string { return l.path }
 
 // DirID returns the id of the log dir; zero outside a Manager.
 func (l *Log) DirID() [16]byte { return l.dir.id }
@@ -397,6 +393,20 @@ func (l *Log) usable() error {
 		return l.closed
 	}
 	return l.dir.failed()
+}
+
+func (l *Log) currentGeneration() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.generation
+}
+
+// upper returns the upper limit of the offsets in segment number i, excluded. The caller holds write or mu.
+func (l *Log) upper(i int) int64 {
+	if i+1 < len(l.segments) {
+		return l.segments[i+1].base
+	}
+	return l.end
 }
 
 // durable tells whether records count only when they are flushed.

@@ -260,19 +260,25 @@ func (l *Log) resolve(s *segment, t *target, h vfs.File, end int64) error {
 		if proven || t.exact || !isCorrupt(err) && !errors.Is(err, errNotHere) {
 			return err
 		}
-		l.mu.Lock()
-		e, inFile := s.offsets.FloorInTail(t.indexed - 1)
-		l.mu.Unlock()
-		if inFile > 0 {
-			if e, err = s.offsets.FloorInFile(t.indexed-1, inFile); err != nil {
-				return l.readFailed(err)
-			}
+		e, err := l.entryBelow(s, t.indexed)
+		if err != nil {
+			return err
 		}
 		if try == maxEntries || e.Pos >= t.pos {
 			e = logfile.OffsetEntry{Offset: s.base, Pos: 0}
 		}
 		t.pos, t.indexed = e.Pos, e.Offset
 	}
+}
+
+// entryBelow returns the last entry of the offset index below an offset, or the beginning of the segment.
+func (l *Log) entryBelow(s *segment, offset int64) (logfile.OffsetEntry, error) {
+	l.mu.Lock()
+	e, inFile := s.offsets.FloorInTail(offset - 1)
+	l.mu.Unlock()
+	t := target{offset: offset - 1, pos: e.Pos, indexed: e.Offset, inFile: inFile}
+	err := l.searchIndex(s, &t)
+	return logfile.OffsetEntry{Offset: t.indexed, Pos: t.pos}, err
 }
 
 // searchIndex moves a target to its entry in the index file, if that may have one.

@@ -274,10 +274,7 @@ func (r *recovery) loadProducers(limit int64) {
 			l.dropSnapshots(func(o int64) bool { return o == offset })
 			continue
 		}
-		for _, p := range list {
-			l.producers.Load(p)
-		}
-		r.snapshot = offset
+		l.producers, r.snapshot = logfile.ProducersOf(list), offset
 		if offset >= r.point { // possibly written after the recovery point
 			l.snapshots.unsynced = append(l.snapshots.unsynced[:0], offset)
 		}
@@ -431,8 +428,7 @@ func (r *recovery) follows(s, before *segment) (bool, error) {
 	case s.base > l.end && (s.base <= max(r.start, l.cleaned) || r.compacted || l.config.Load().Compact || s.base <= r.point && !l.keepsDamage()):
 		return true, nil
 	case !l.keepsDamage() && s.base < min(l.end, r.point):
-		path := s.file.Path()
-		return false, &logfile.CorruptError{File: path, Segment: s.base, Offset: s.base, Reason: fmt.Sprintf("the segment before it reaches to offset %d", l.end)}
+		return false, l.corruptAt(s, s.base, 0, fmt.Sprintf("the segment before it reaches to offset %d", l.end))
 	case !l.keepsDamage() || l.end >= r.bound:
 		return false, nil
 	}
@@ -440,8 +436,7 @@ func (r *recovery) follows(s, before *segment) (bool, error) {
 	if err != nil || compacted {
 		return err == nil, err
 	}
-	path := before.file.Path()
-	d := Damage{File: path, Segment: before.base, From: l.end, To: s.base, Pos: before.size, End: before.size, Reason: gapReason(s.base)}
+	d := Damage{File: before.file.Path(), Segment: before.base, From: l.end, To: s.base, Pos: before.size, End: before.size, Reason: gapReason(s.base)}
 	d.noteOpen(&l.producers)
 	l.addDamage(before, d)
 	l.end = s.base

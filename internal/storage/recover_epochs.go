@@ -14,7 +14,7 @@ func (l *Log) epochsPath() string { return filepath.Join(l.path, logfile.LeaderE
 // loadEpochs reads the leader epoch checkpoint. It returns false if the file is
 // missing or invalid; the epochs must then be found in the batches.
 func (l *Log) loadEpochs() (bool, error) {
-	name := filepath.Join(l.path, logfile.LeaderEpochsFile)
+	name := l.epochsPath()
 	data, err := vfs.ReadFile(l.env.fs, name)
 	if err != nil {
 		return false, vfs.IgnoreNotExist(err)
@@ -69,12 +69,7 @@ func (r *recovery) headers(s *segment, upTo int64) error {
 	if s.base >= upTo {
 		return nil
 	}
-	h, err := s.file.Acquire()
-	if err != nil {
-		return err
-	}
-	defer s.file.Release()
-	return r.log.walkValid(s, h, r.buf, func(scan *logfile.Scanner) bool {
+	return r.log.walkValid(s, func(scan *logfile.Scanner) bool {
 		b := scan.Header
 		if b.BaseOffset() < upTo {
 			r.log.epochs.AssignNewer(b.LeaderEpoch(), b.BaseOffset())
@@ -86,9 +81,16 @@ func (r *recovery) headers(s *segment, upTo int64) error {
 // walkValid visits the batch headers of a segment that the scan does not cover,
 // until visit returns false. It skips damage; a later read of the damage determines
 // its extent.
-func (l *Log) walkValid(s *segment, h vfs.File, buf []byte, visit func(*logfile.Scanner) bool) error {
+func (l *Log) walkValid(s *segment, visit func(*logfile.Scanner) bool) error {
+	h, err := s.file.Acquire()
+	if err != nil {
+		return err
+	}
+	defer s.file.Release()
+	buf := l.env.scan.Get().(*[]byte)
+	defer l.env.scan.Put(buf)
 	var bad error
-	err := l.newOrder(s, h).walk(buf, func(scan *logfile.Scanner) error {
+	err = l.newOrder(s, h).walk(*buf, func(scan *logfile.Scanner) error {
 		if !visit(scan) {
 			return errStopWalk
 		}

@@ -191,10 +191,7 @@ func (l *Log) inherit(e Evicted) {
 	for _, x := range e.Epochs {
 		l.epochs.Assign(x.Epoch, x.Start)
 	}
-	l.producers.Reset()
-	for _, p := range e.Producers {
-		l.producers.Load(p)
-	}
+	l.producers = logfile.ProducersOf(e.Producers)
 	l.truncations++
 	l.countProducers()
 }

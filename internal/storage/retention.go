@@ -97,20 +97,10 @@ func (l *Log) RetentionLimit() int64 {
 
 // expired counts the expired segments, beginning with the first.
 func (l *Log) expired(c *config.Topic, now int64) (int, error) {
-	hw := l.HighWatermark()
-	var total int64
-	for _, s := range l.segments {
-		total += s.size
-	}
-	excess := total - c.RetentionBytes
+	hw, excess := l.HighWatermark(), l.Size()-c.RetentionBytes
 	for i, s := range l.segments {
-		upper := l.end
-		if i+1 < len(l.segments) {
-			upper = l.segments[i+1].base
-		} else if s.size == 0 {
-			return i, nil
-		}
-		if upper > hw {
+		upper := l.upper(i)
+		if upper > hw || s == l.active() && s.size == 0 {
 			return i, nil
 		}
 		tooMuch := c.RetentionBytes >= 0 && excess-s.size >= 0
@@ -295,8 +285,7 @@ func (l *Log) discard(gone []*segment) error {
 	due := l.env.now().Add(delay)
 	for _, s := range gone {
 		for _, f := range s.all() {
-			path := f.Path()
-			path += logfile.DeletedSuffix
+			path := f.Path() + logfile.DeletedSuffix
 			if err := f.RetireTo(path); err != nil {
 				return l.dir.fail(err)
 			}

@@ -267,6 +267,11 @@ func (l *Log) retire(err error) {
 	defer l.write.Unlock()
 	l.flushing.Lock()
 	defer l.flushing.Unlock()
+	l.markClosed(err)
+}
+
+// markClosed is retire for a caller that holds reshaping, write and flushing.
+func (l *Log) markClosed(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed != nil {

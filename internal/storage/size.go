@@ -1,28 +1,43 @@
 package storage
 
-// SizeFrom returns the bytes of the segments from the batch with an offset on, or from the log start if that is higher.
-// It may read the index and a few batch headers. If that fails, it counts the whole segment.
-func (l *Log) SizeFrom(offset int64) int64 {
+// SizeFrom returns the bytes of BytesFrom, at most from the local start on. It returns 0 for a closed log.
+func (l *Log) SizeFrom(offset int64) (bytes int64) {
 	l.mu.Lock()
-	offset = max(offset, l.start, l.evictedTo)
-	if l.usable() != nil || offset >= l.end {
-		l.mu.Unlock()
-		return 0
-	}
-	from := l.segments[max(floor(l.segments, offset), 0):]
-	first, limit, at := from[0], from[0].size, l.seek(from[0], offset)
-	var size int64
-	for _, s := range from {
-		size += s.size
-	}
+	offset, err := max(offset, l.localStart()), l.usable()
 	l.mu.Unlock()
-	h, err := first.file.AcquireWithinLimit()
+	if err == nil {
+		bytes, _ = l.BytesFrom(offset)
+	}
+	return bytes
+}
+
+// BytesFrom returns the size of the batches on disk from an offset on, and the number of
+// segments that have them. It reads only for an offset inside a segment. If that fails, the
+// whole segment counts.
+func (l *Log) BytesFrom(offset int64) (bytes int64, segments int) {
+	l.mu.Lock()
+	if offset >= l.end {
+		l.mu.Unlock()
+		return 0, 0
+	}
+	rest := l.segments[floor(l.segments, offset):]
+	for _, s := range rest {
+		bytes += s.size
+		if s.size > 0 {
+			segments++
+		}
+	}
+	first, size := rest[0], rest[0].size
+	l.mu.Unlock()
+	if offset <= first.base || size == 0 {
+		return bytes, segments
+	}
+	pos, err := l.position(first, offset)
 	if err != nil {
-		return size
+		return bytes, segments
 	}
-	defer first.file.Release()
-	if l.resolve(first, &at, h, limit) != nil {
-		return size
+	if pos >= size {
+		segments--
 	}
-	return size - at.pos
+	return bytes - min(pos, size), segments
 }

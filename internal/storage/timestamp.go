@@ -5,7 +5,6 @@ import (
 
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
-	"ottla/internal/vfs"
 )
 
 // TimestampOffset is a record found by its timestamp.
@@ -100,7 +99,7 @@ func (l *Log) maxTimestamp() (TimestampOffset, bool, error) {
 func (l *Log) maxTimestampOfRecords(segments []*segment, start int64) (TimestampOffset, bool, error) {
 	best, at := record.NoTimestamp, -1
 	for i, s := range segments {
-		err := l.walk(s, func(scan *logfile.Scanner) error {
+		err := l.walk(s, 0, l.env.scan, func(scan *logfile.Scanner) error {
 			largest, err := l.maxTimestampFrom(scan, start)
 			if largest > best {
 				best, at = largest, i
@@ -142,30 +141,6 @@ func (l *Log) maxTimestampFrom(scan *logfile.Scanner, start int64) (int64, error
 	return largest, nil
 }
 
-// walk visits the headers of a segment's batches.
-func (l *Log) walk(s *segment, visit func(*logfile.Scanner) error) error {
-	h, err := s.file.Acquire()
-	if err != nil {
-		return l.readFailed(err)
-	}
-	defer s.file.Release()
-	l.mu.Lock()
-	end := s.size
-	l.mu.Unlock()
-	buf := l.env.scan.Get().(*[]byte)
-	defer l.env.scan.Put(buf)
-	scan := s.scanner(h, 0, end, *buf)
-	for scan.Next() {
-		if err := visit(&scan); err != nil {
-			return err
-		}
-	}
-	if scan.Err != nil {
-		return l.scanFailed(s, &scan)
-	}
-	return nil
-}
-
 // largest returns a segment's largest timestamp. It uses the last time index entry if
 // the segment was not written or scanned since startup.
 func (l *Log) largest(s *segment) (logfile.TimeEntry, error) {
@@ -199,129 +174,91 @@ func (l *Log) largest(s *segment) (logfile.TimeEntry, error) {
 // If the index may be short, it also scans the batches after a matching entry. The checks matter because
 // retention deletes by this value.
 func (l *Log) provenLargest(s *segment, latest logfile.TimeEntry, mayBeShort bool) (logfile.TimeEntry, error) {
-	h, err := s.file.Acquire()
-	if err != nil {
-		return logfile.TimeEntry{}, l.readFailed(err)
-	}
-	defer s.file.Release()
-	l.mu.Lock()
-	end, generation := s.size, l.generation
-	l.mu.Unlock()
-	pos, matches, err := l.timeEntryAt(s, latest, h, end)
+	generation := l.currentGeneration()
+	pos, matches, err := l.timeEntryAt(s, latest)
 	if err != nil || matches && !mayBeShort {
 		return latest, err
 	}
 	if !matches {
 		pos, latest = 0, s.times.None()
 	}
-	buf := searchBuffers.Get().(*[]byte)
-	defer searchBuffers.Put(buf)
-	scan := s.scanner(h, pos, end, *buf)
-	for scan.Next() {
+	err = l.walk(s, pos, searchBuffers, func(scan *logfile.Scanner) error {
 		found, base := logfile.TimeEntry{Timestamp: scan.Header.MaxTimestamp(), Offset: scan.Header.LastOffset()}, scan.Header.BaseOffset()
 		if matches && found.Timestamp <= latest.Timestamp {
-			continue
+			return nil
 		}
 		// The header contradicts the index, and may be the one that is wrong.
 		if err := scan.CheckCRC(); logfile.IsBadCRC(err) {
 			_ = l.noteCorrupt(s, l.corruptAt(s, base, scan.Pos, err.Error()), generation) // so that a repair begins
 		} else if err != nil {
-			return logfile.TimeEntry{}, l.readFailed(err)
+			return l.readFailed(err)
 		} else if found.Timestamp > latest.Timestamp {
 			latest = found
 		}
-	}
-	if scan.Err != nil {
-		return logfile.TimeEntry{}, l.scanFailed(s, &scan)
-	}
-	return latest, nil
+		return nil
+	})
+	return latest, err
 }
 
 // timeEntryAt reports whether a time index entry matches a batch, and returns its position. Some Kafka
 // versions store the record's offset instead of the batch's last offset.
-func (l *Log) timeEntryAt(s *segment, e logfile.TimeEntry, h vfs.File, end int64) (pos int64, matches bool, _ error) {
+func (l *Log) timeEntryAt(s *segment, e logfile.TimeEntry) (pos int64, matches bool, err error) {
 	if e.Offset < s.base {
 		return 0, false, nil
 	}
-	l.mu.Lock()
-	t := l.seek(s, e.Offset)
-	l.mu.Unlock()
-	if err := l.resolve(s, &t, h, end); isCorrupt(err) || errors.Is(err, errNotHere) {
+	if pos, err = l.position(s, e.Offset); err == nil {
+		err = l.walk(s, pos, searchBuffers, func(scan *logfile.Scanner) error {
+			matches = scan.Header.BaseOffset() <= e.Offset && scan.Header.MaxTimestamp() == e.Timestamp
+			return errStopWalk
+		})
+	}
+	if isCorrupt(err) {
 		return 0, false, nil
-	} else if err != nil {
-		return 0, false, err
 	}
-	var header [record.HeaderLen]byte
-	scan := logfile.NewScanner(h, t.pos, end, header[:])
-	if !scan.Next() {
-		return 0, false, l.readFailed(scan.Err)
-	}
-	return t.pos, scan.Header.BaseOffset() <= e.Offset && scan.Header.MaxTimestamp() == e.Timestamp, nil
+	return pos, matches, err
 }
 
 // findTimestamp searches one segment for the first record at or after start whose timestamp is at least
 // timestampMs.
-func (l *Log) findTimestamp(s *segment, timestampMs, start int64) (TimestampOffset, bool, error) {
-	h, err := s.file.Acquire()
+func (l *Log) findTimestamp(s *segment, timestampMs, start int64) (found TimestampOffset, ok bool, _ error) {
+	generation := l.currentGeneration()
+	pos, err := l.seekTimestamp(s, timestampMs, start)
 	if err != nil {
-		return TimestampOffset{}, false, l.readFailed(err)
+		return found, false, l.readFailed(err)
 	}
-	defer s.file.Release()
-	l.mu.Lock()
-	generation := l.generation
-	l.mu.Unlock()
-	pos, end, err := l.seekTimestamp(s, h, timestampMs, start)
-	if errors.Is(err, errNotHere) {
-		return TimestampOffset{}, false, nil
-	}
-	if err != nil {
-		return TimestampOffset{}, false, l.readFailed(err)
-	}
-	buf := searchBuffers.Get().(*[]byte)
-	defer searchBuffers.Put(buf)
-	scan := s.scanner(h, pos, end, *buf)
-	for scan.Next() {
+	err = l.walk(s, pos, searchBuffers, func(scan *logfile.Scanner) (err error) {
 		if scan.Header.MaxTimestamp() < timestampMs || scan.Header.LastOffset() < start {
-			continue
+			return nil
 		}
-		found, ok, err := l.findRecord(s, &scan, timestampMs, start)
+		if found, ok, err = l.findRecord(s, scan, timestampMs, start); ok {
+			return errStopWalk
+		}
 		_ = l.noteCorrupt(s, err, generation) // so that a repair begins
-		if err != nil || ok {
-			return found, ok, err
-		}
-	}
-	if scan.Err != nil {
-		return TimestampOffset{}, false, l.scanFailed(s, &scan)
-	}
-	return TimestampOffset{}, false, nil
+		return err
+	})
+	return found, ok, err
 }
 
-// seekTimestamp returns the position to scan from and the end of the segment. It
-// returns errNotHere if the segment has nothing at or after start.
-func (l *Log) seekTimestamp(s *segment, h vfs.File, timestampMs, start int64) (pos, end int64, err error) {
+// seekTimestamp returns the position to scan from.
+func (l *Log) seekTimestamp(s *segment, timestampMs, start int64) (pos int64, err error) {
 	// Search for timestampMs-1. An entry with the exact timestamp points to the first such
 	// batch only among those that the index sampled.
 	l.mu.Lock()
 	e, inFile := s.times.FloorInTail(timestampMs - 1)
-	end = s.size
 	l.mu.Unlock()
 	if inFile > 0 {
 		if e, err = s.times.FloorInFile(timestampMs-1, inFile); err != nil {
-			return 0, 0, err
+			return 0, err
 		}
 	}
 	if e.Offset > s.base {
-		if _, ok, err := l.timeEntryAt(s, e, h, end); err != nil {
-			return 0, 0, err
+		if _, ok, err := l.timeEntryAt(s, e); err != nil {
+			return 0, err
 		} else if !ok {
 			e = s.times.None()
 		}
 	}
-	l.mu.Lock()
-	t := l.seek(s, max(e.Offset, start))
-	l.mu.Unlock()
-	err = l.resolve(s, &t, h, end)
-	return t.pos, end, err
+	return l.position(s, max(e.Offset, start))
 }
 
 // findRecord searches the scanner's current batch.
@@ -347,8 +284,7 @@ func (l *Log) findRecord(s *segment, scan *logfile.Scanner, timestampMs, start i
 // lastModifiedMs returns the modification time, for a segment whose records have no
 // timestamps. It returns false if the file system does not provide it.
 func (l *Log) lastModifiedMs(s *segment) (int64, bool) {
-	path := s.file.Path()
-	info, err := l.env.fs.Stat(path)
+	info, err := l.env.fs.Stat(s.file.Path())
 	if err != nil || info.ModTime().IsZero() {
 		return 0, false
 	}

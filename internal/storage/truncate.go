@@ -160,11 +160,9 @@ func (l *Log) findCut(s *segment, offset int64) (pos, end int64, err error) {
 		return 0, 0, l.readFailed(err)
 	}
 	defer s.file.Release()
-	e, inFile := s.offsets.FloorInTail(offset - 1) // a batch that is kept
-	if inFile > 0 {
-		if e, err = s.offsets.FloorInFile(offset-1, inFile); err != nil {
-			return 0, 0, l.readFailed(err)
-		}
+	e, err := l.entryBelow(s, offset) // a batch that is kept
+	if err != nil {
+		return 0, 0, err
 	}
 	buf := searchBuffers.Get().(*[]byte)
 	defer searchBuffers.Put(buf)
@@ -290,24 +288,13 @@ func (s *segment) entriesBelow(end int64) (cutEntries, int, logfile.TimeEntry, e
 // noteAgain processes the batches after the last index entry. They are too few for
 // another entry, but one of them may have the largest timestamp.
 func (l *Log) noteAgain(s *segment) error {
-	h, err := s.file.Acquire()
-	if err != nil {
-		return err
-	}
-	defer s.file.Release()
-	buf := searchBuffers.Get().(*[]byte)
-	defer searchBuffers.Put(buf)
-	scan := s.scanner(h, s.lastIndexed, s.size, *buf)
 	c := l.config.Load()
-	for scan.Next() {
+	return l.walk(s, s.lastIndexed, searchBuffers, func(scan *logfile.Scanner) error {
 		l.mu.Lock()
+		defer l.mu.Unlock()
 		s.note(scan.Header, scan.Pos, c.IndexIntervalBytes, c.SegmentIndexBytes)
-		l.mu.Unlock()
-	}
-	if scan.Err != nil {
-		return l.scanFailed(s, &scan)
-	}
-	return nil
+		return nil
+	})
 }
 
 // reloadProducers rebuilds the state of the producers at the log's end, from the
@@ -315,14 +302,10 @@ func (l *Log) noteAgain(s *segment) error {
 func (l *Log) reloadProducers() error {
 	l.dropSnapshotsAbove(l.end)
 	var state logfile.Producers
-	state.Reset()
 	from := l.segments[0].base
 	for _, offset := range slices.Backward(slices.Clone(l.snapshots.offsets)) {
 		if list, ok := l.readSnapshot(offset); ok {
-			for _, p := range list {
-				state.Load(p)
-			}
-			from = offset
+			state, from = logfile.ProducersOf(list), offset
 			break
 		}
 	}
@@ -341,44 +324,24 @@ func (l *Log) reloadProducers() error {
 }
 
 func (l *Log) replayProducers(state *logfile.Producers, s *segment, from int64) error {
-	h, err := s.file.Acquire()
+	pos, err := l.position(s, from)
 	if err != nil {
 		return err
 	}
-	defer s.file.Release()
-	l.mu.Lock()
-	t, size := l.seek(s, from), s.size
-	l.mu.Unlock()
-	if err := l.resolve(s, &t, h, size); errors.Is(err, errNotHere) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	buf := l.env.scan.Get().(*[]byte)
-	defer l.env.scan.Put(buf)
-	scan := s.scanner(h, t.pos, size, *buf)
-	for scan.Next() {
+	return l.walk(s, pos, l.env.scan, func(scan *logfile.Scanner) error {
 		// A wrong header would open a transaction that never ends, or hide its marker.
-		if err := scan.CheckCRC(); logfile.IsBadCRC(err) {
-			return l.corruptAt(s, scan.Header.BaseOffset(), scan.Pos, err.Error())
-		} else if err != nil {
-			return l.readFailed(err)
-		}
-		if !scan.Header.HasProducer() {
-			continue
+		if scan.Err = checkCRC(scan); scan.Err != nil {
+			return l.scanFailedAt(s, scan.Header.BaseOffset(), scan)
 		}
 		end, timestamp, err := scan.Marker(l.env.codecs)
 		if err != nil {
 			return fmt.Errorf("segment %d at byte %d: %w", s.base, scan.Pos, err)
 		}
-		if end != nil || !scan.Header.IsControl() {
+		if scan.Header.HasProducer() && (end != nil || !scan.Header.IsControl()) {
 			state.Apply(scan.Header, end, timestamp)
 		}
-	}
-	if scan.Err != nil {
-		return l.scanFailed(s, &scan)
-	}
-	return nil
+		return nil
+	})
 }
 
 // lowerRecoveryPoint lowers the recovery point to offset, so that a recovery does

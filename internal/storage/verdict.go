@@ -113,7 +113,7 @@ func (r *recovery) readDoubts() error {
 func (l *Log) wholeFrom(offset int64) bool {
 	epoch := l.epochs.At(offset - 1)
 	for _, s := range l.segments[floor(l.segments, offset):] {
-		err := l.walk(s, func(scan *logfile.Scanner) error {
+		err := l.walk(s, 0, l.env.scan, func(scan *logfile.Scanner) error {
 			if b := scan.Header; b.BaseOffset() >= offset && b.LeaderEpoch() >= epoch {
 				offset, epoch = b.NextOffset(), b.LeaderEpoch()
 				return scan.CheckCRC()

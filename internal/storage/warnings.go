@@ -85,9 +85,6 @@ func journalWarnings(node int32, kept []string) []health.Finding {
 
 // brokenWarnings names the partitions whose folder was not opened. The metadata may still show a leader.
 func brokenWarnings(node int32, broken map[TopicPartition]error) []health.Finding {
-	if len(broken) == 0 {
-		return nil
-	}
 	w := health.Finding{
 		Code:    health.PartitionsDamaged,
 		Node:    &node,
@@ -97,8 +94,7 @@ func brokenWarnings(node int32, broken map[TopicPartition]error) []health.Findin
 	for tp, err := range broken {
 		w.Topics, w.Detail = append(w.Topics, tp.Topic), max(w.Detail, err.Error())
 	}
-	w.Topics = slices.Compact(slices.Sorted(slices.Values(w.Topics)))
-	return []health.Finding{w}
+	return w.IfAnyTopic()
 }
 
 // damageWarnings names the topics in which consumers cannot get past some offsets.
@@ -116,11 +112,7 @@ func (m *Manager) damageWarnings(node int32) []health.Finding {
 			w.Topics, w.Detail = append(w.Topics, tp.Topic), max(w.Detail, fmt.Sprintf("%s-%d from offset %d", tp.Topic, tp.Partition, offset))
 		}
 	}
-	w.Topics = slices.Compact(slices.Sorted(slices.Values(w.Topics)))
-	if len(w.Topics) == 0 {
-		return nil
-	}
-	return []health.Finding{w}
+	return w.IfAnyTopic()
 }
 
 const repairRemedy = "stop the node, repair what 'ottla storage verify' and the log name, and start it again"
@@ -141,17 +133,10 @@ func (m *Manager) noCleanerWarnings(node int32) []health.Finding {
 			w.Topics = append(w.Topics, l.TP().Topic)
 		}
 	}
-	w.Topics = slices.Compact(slices.Sorted(slices.Values(w.Topics)))
-	if len(w.Topics) == 0 {
-		return nil
-	}
-	return []health.Finding{w}
+	return w.IfAnyTopic()
 }
 
 func uncleanableWarnings(node int32, failed map[TopicPartition]error) []health.Finding {
-	if len(failed) == 0 {
-		return nil
-	}
 	w := health.Finding{
 		Code:    health.CompactionFailed,
 		Node:    &node,
@@ -161,6 +146,5 @@ func uncleanableWarnings(node int32, failed map[TopicPartition]error) []health.F
 	for tp, err := range failed {
 		w.Topics, w.Detail = append(w.Topics, tp.Topic), max(w.Detail, fmt.Sprintf("%s-%d: %v", tp.Topic, tp.Partition, err))
 	}
-	w.Topics = slices.Compact(slices.Sorted(slices.Values(w.Topics)))
-	return []health.Finding{w}
+	return w.IfAnyTopic()
 }
