@@ -149,7 +149,7 @@ var mutantEdits = []edit{
 	{file: "replica/follower.go", find: `elected != allClean`, with: `@ && !mutant.Is("cut-below-high-watermark-only")`},
 	{file: "storage/manager.go", find: `m.forgetMoved()`, with: `if !mutant.Is("moved-folder-is-absent") { @ }`},
 	{file: "storage/logfile/evidence.go", find: `if v.Folders[key]`, with: `@ || mutant.Is("lost-folder-unnoticed")`},
-	{file: "storage/logfile/evidence.go", find: `len(epochs) == 0`, with: `@ || mutant.Is("start-needs-no-witness")`},
+	{file: "storage/logfile/evidence.go", find: `!x.Clean && x.Outdated == nil`, with: `@, mutant.Is("start-needs-no-witness")`},
 	{file: "replication/borrow.go", find: `inSync, behind := c.replicas.Others(c.partition)`, with: `@; if mutant.Is("only-isr-asked") { behind = nil }`},
 	{file: "raft/covered.go", find: `if snap == nil`, with: `@ || mutant.Is("snapshot-covers-no-damage")`},
 	{file: "raft/recovery.go", find: `if other.supersedes(n.generation())`, with: `@ && !mutant.Is("old-voters-return")`},

@@ -177,9 +177,11 @@ func (x *Expected) LogStart(f Folder, epochs []EpochEntry) (start int64, wrong b
 	} else { // a tool may have dropped the empty segment, whose name was the start
 		start = max(start, confirmed)
 	}
-	if len(epochs) == 0 || !x.Clean && x.Outdated == nil {
+	switch {
+	case x.Clean && len(epochs) == 0, !x.Clean && x.Outdated == nil:
 		return start, false
+	case len(epochs) > 0: // a crash may come before the first ones are saved
+		confirmed = max(confirmed, epochs[0].Start)
 	}
-	confirmed = max(confirmed, epochs[0].Start)
 	return min(start, confirmed), start > confirmed
 }

@@ -93,8 +93,14 @@ func TestWhichLogStartCounts(t *testing.T) {
 		{"a folder that is taken over after a crash", Expected{Start: 90}, segment, 10, 90, false},
 		{"no segment", Expected{Outdated: entry}, Folder{}, 0, 10, false},
 		{"no segment, and a flipped bit without the mark", Expected{Outdated: entry, Start: 90}, Folder{}, 10, 10, true},
+		{"a flipped bit, and a crash before the epochs were saved", Expected{Outdated: entry, Start: 90}, segment, NoOffset, 10, true},
+		{"a stop of a log without records", Expected{Clean: true, Outdated: entry, Start: 90}, segment, NoOffset, 90, false},
 	} {
-		if got, wrong := row.x.LogStart(row.folder, []EpochEntry{{Start: row.firstEpoch}}); got != row.want || wrong != row.wrong {
+		var epochs []EpochEntry
+		if row.firstEpoch != NoOffset {
+			epochs = []EpochEntry{{Start: row.firstEpoch}}
+		}
+		if got, wrong := row.x.LogStart(row.folder, epochs); got != row.want || wrong != row.wrong {
 			t.Errorf("%s: the start is %d, and the checkpoint is wrong: %t", row.name, got, wrong)
 		}
 	}
