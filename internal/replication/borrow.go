@@ -64,7 +64,7 @@ func lacksRecords(err error) bool {
 // since. Their keys would return, which is better only than a loss.
 func (c *copier) fitting(broker int32, got borrowed, lastResort bool) ([]byte, error) {
 	log, size := c.partition.Log(), 0
-	for b, rest, err := record.Next(got.batches); err == nil && b.LeaderEpoch() == log.EpochAt(b.LastOffset()); b, rest, err = record.Next(rest) {
+	for b, rest, err := record.Next(got.batches); err == nil && log.EpochFits(b); b, rest, err = record.Next(rest) {
 		size += len(b)
 	}
 	if size == 0 || !lastResort && log.MissedRemoval(storage.CatchUp{Replica: broker, Offset: got.highWatermark}) {

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"ottla/internal/storage/logfile"
+	"ottla/internal/record"
 )
 
 // Damage is a range of a log that cannot be served: its bytes are not the written
@@ -172,6 +173,21 @@ func (l *Log) damageAt(offset int64) (at, behind *Damage) {
 		at = &l.damage[i-1]
 	}
 	return at, behind
+}
+
+// EpochFits tells whether a batch of another replica has the leader epoch that this log had at its offsets.
+// Damage may hide where an epoch began. A batch with the epoch after the damage is then right too, because
+// one leader has written both. If no earlier epoch is known at all, nothing speaks against a lower one.
+func (l *Log) EpochFits(b record.Batch) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	known, epoch := l.epochs.At(b.LastOffset()), b.LeaderEpoch()
+	d, _ := l.damageAt(b.LastOffset())
+	if d == nil || epoch == known {
+		return epoch == known
+	}
+	after := l.epochs.At(d.To)
+	return epoch == after || known == logfile.NoEpoch && epoch < after
 }
 
 // forgetDamage removes ranges outside the log, which now begins at start and ends at end. The

@@ -40,6 +40,8 @@ type Future struct {
 	holesBelow int64
 	// filledTo is the end of the last batches of Fill or GiveUp.
 	filledTo int64
+	// keptTo is the end of the last damaged range whose bytes GiveUp has kept.
+	keptTo int64
 	// unflushed is the number of bytes copied since the last flush.
 	unflushed int
 	buf       []byte
@@ -207,7 +209,7 @@ func (f *Future) Fill(batches []byte) error {
 		if b.BaseOffset() < f.EndOffset() && f.copy.Size() > 0 {
 			return fmt.Errorf("%w: %s at offset %d", ErrOtherBatches, l.name(), f.EndOffset())
 		}
-		if b.LastOffset() >= l.EndOffset() || b.LastOffset() >= l.HighWatermark() && b.LeaderEpoch() != l.EpochAt(b.LastOffset()) {
+		if b.LastOffset() >= l.EndOffset() || b.LastOffset() >= l.HighWatermark() && !l.EpochFits(b) {
 			break
 		}
 		size += len(b)
@@ -254,7 +256,8 @@ func (f *Future) OpenTransactions() (firsts []int64) {
 func (f *Future) GiveUp(end int64) error {
 	l, from := f.source, f.EndOffset()
 	for _, d := range l.Damaged() {
-		if d.From == from && d.Pos < d.End {
+		if f.keptTo <= d.From && d.From <= from && from < d.To && d.Pos < d.End {
+			f.keptTo = d.To
 			l.mu.Lock()
 			part := &segment{base: d.Segment, file: l.segments[floor(l.segments, d.Segment)].file, size: d.End}
 			l.mu.Unlock()
