@@ -55,7 +55,7 @@ var mutantPlans = map[string]func(*plan.Plan){
 	"cut-below-high-watermark-only": crashOnlyCopy,
 	"moved-folder-is-absent":        keptPlan("folders-move-to-new-log-dirs"),
 	"lost-folder-unnoticed":         keptPlan("sole-replica-loses-folder"),
-	"start-needs-no-witness":        keptPlan("lost-mark-and-wrong-start"),
+	"start-needs-no-witness":        keptPlan("lost-segment-and-wrong-start"),
 	"only-isr-asked":                keptPlan("stale-replica-has-damaged-records"),
 	"snapshot-covers-no-damage":     keptPlan("flip-below-metadata-snapshot"),
 	// With fsync a restart loses nothing. Operations need it.
