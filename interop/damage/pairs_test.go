@@ -1,9 +1,7 @@
 package damage
 
 import (
-	"bytes"
 	"flag"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -110,16 +108,11 @@ func (t *trial) stopAll() {
 	}
 }
 
-// raiseStart flips one bit, so that the checkpoint deletes records that were not trimmed.
+// raiseStart writes a checkpoint that deletes a record which was not trimmed. The file may have no line
+// to change, because retention may have removed the segments below the start.
 func (t *trial) raiseStart() {
-	name := filepath.Join(t.Nodes[0].LogDirs[0], logfile.StartOffsetsFile)
-	content, line := t.read(t.Nodes[0])[name], fmt.Appendf(nil, "trimmed 0 %d\n", 2*t.rounds)
-	at := bytes.Index(content, line)
-	if at < 0 {
-		t.t.Fatalf("%s lacks the line %q: %q", name, line, content)
-	}
-	content[at+len(line)-2] ^= 1 // the start is even
-	t.check(os.WriteFile(name, content, 0o644))
+	line := logfile.OffsetLine{PartitionKey: logfile.PartitionKey{Topic: "trimmed"}, Offset: int64(2*t.rounds + 1)}
+	t.check(os.WriteFile(filepath.Join(t.Nodes[0].LogDirs[0], logfile.StartOffsetsFile), logfile.EncodeOffsets([]logfile.OffsetLine{line}), 0o644))
 }
 
 // loseQuorum leaves intact metadata only on node 2, which may be stale.
