@@ -71,7 +71,8 @@ func (d *dumper) journalEntry(e logfile.JournalEntry) (err error) {
 		if b, e.Batches, err = record.Next(e.Batches); err != nil {
 			return d.corrupt(-1, 0, err.Error())
 		}
-		if d.emit("batch", e.Pos, batchFields(b, int64(len(b)), b.CheckCRC() == nil)); d.Records {
+		d.emit("batch", e.Pos, batchFields(b, int64(len(b)), b.CheckCRC() == nil))
+		if d.Records {
 			err = d.recordsOf(e.Topic, b)
 		}
 		e.Pos += int64(len(b))
