@@ -362,10 +362,11 @@ func TestOverlap(t *testing.T) {
 
 // TestStartAboveEnd: DeleteRecords reached further than what a power loss
 // left; nothing of that may be read again. The leader epochs and the
-// snapshots are lost as well.
+// snapshots are lost as well. The folder is taken over, so no inventory contradicts the start.
 func TestStartAboveEnd(t *testing.T) {
 	o, _ := damaged(t)
 	o.down(false)
+	removeInventory(t, o.mem)
 	if err := o.mem.Remove(filepath.Join("/data", logfile.RecoveryPointsFile)); err != nil {
 		t.Fatal(err)
 	}
