@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sort"
 
-	"ottla/internal/storage/logfile"
 	"ottla/internal/record"
+	"ottla/internal/storage/logfile"
 )
 
 // Damage is a range of a log that cannot be served: its bytes are not the written
