@@ -111,7 +111,7 @@ func (t *trial) stopAll() {
 // raiseStart writes a checkpoint that deletes a record which was not trimmed. The file may have no line
 // to change, because retention may have removed the segments below the start.
 func (t *trial) raiseStart() {
-	line := logfile.OffsetLine{PartitionKey: logfile.PartitionKey{Topic: "trimmed"}, Offset: int64(2*t.rounds + 1)}
+	line := logfile.OffsetLine{PartitionKey: logfile.PartitionKey{Topic: "trimmed"}, Offset: 2*t.rounds + 1}
 	t.check(os.WriteFile(filepath.Join(t.Nodes[0].LogDirs[0], logfile.StartOffsetsFile), logfile.EncodeOffsets([]logfile.OffsetLine{line}), 0o644))
 }
 
