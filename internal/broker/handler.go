@@ -4,7 +4,7 @@ import (
 	"ottla/internal/api"
 	"ottla/internal/clientmetrics"
 	"ottla/internal/config"
-	"ottla/internal/replica"
+	"ottla/internal/iosched"
 	"ottla/internal/replication"
 	"ottla/internal/service"
 )
@@ -44,6 +44,6 @@ func (n *Node) initBrokerHandler() {
 		Elapsed:  n.clock.Elapsed,
 		Produced: &n.metrics.Topics.BytesIn,
 		Replicas: n.replicas, Image: n.controller.Image, Config: n.config.Load, Metrics: &n.metrics.Replication,
-		Throttle: replica.NewThrottle(n.clock.Elapsed, func() int64 { return n.config.Load().Replication.LeaderRate }),
+		Throttle: iosched.NewThrottle(n.clock.Elapsed, func() int64 { return n.config.Load().Replication.LeaderRate }),
 	}
 }

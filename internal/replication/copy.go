@@ -5,6 +5,7 @@ import (
 	"maps"
 	"time"
 
+	"ottla/internal/iosched"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 	"ottla/internal/storage/logfile"
@@ -23,7 +24,7 @@ const (
 
 // moves carries out the moves between log dirs, one at a time.
 func (s *Service) moves(m *replica.Manager) {
-	throttle := replica.NewThrottle(s.o.Elapsed, func() int64 { return s.o.Config().Replication.MoveRate })
+	throttle := iosched.NewThrottle(s.o.Elapsed, func() int64 { return s.o.Config().Replication.MoveRate })
 	for pause := copyPause; xsync.SleepOrWake(s.ctx, pause, m.Moved()); {
 		pause = copyPause
 		for p := range m.All() {
@@ -106,7 +107,7 @@ type copier struct {
 	partition *replica.Partition
 	// move and throttle are nil for a repair.
 	move     *replica.Move
-	throttle *replica.Throttle
+	throttle *iosched.Throttle
 	// borrowsAll is true once a compacted log was unreadable, or a log had foreign batches. The copy then takes all records from
 	// another replica. Each replica compacts by itself, so a mix of two logs could have a value without
 	// its tombstone.

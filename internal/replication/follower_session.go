@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/iosched"
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
 	"ottla/internal/protocol"
@@ -22,7 +23,7 @@ type Followers struct {
 	Image  func() *metadata.Image
 	Config func() *config.Broker
 	// Throttle is leader.replication.throttled.rate.
-	Throttle *replica.Throttle
+	Throttle *iosched.Throttle
 	Metrics  *metrics.Replication
 	// Produced counts the bytes from this node's producers. It may be nil.
 	Produced *metrics.Counter

@@ -18,6 +18,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/interbroker"
+	"ottla/internal/iosched"
 	"ottla/internal/metrics"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
@@ -51,7 +52,7 @@ type Options struct {
 // goroutines.
 type Service struct {
 	o        Options
-	throttle *replica.Throttle // follower.replication.throttled.rate
+	throttle *iosched.Throttle // follower.replication.throttled.rate
 	ctx      context.Context
 	stop     context.CancelFunc
 	running  sync.WaitGroup
@@ -79,7 +80,7 @@ type route struct {
 func New(o Options) *Service {
 	s := &Service{
 		o: o, fetchers: map[route]*fetcher{}, assigned: map[*replica.Partition]*cursor{},
-		throttle:      replica.NewThrottle(o.Elapsed, func() int64 { return o.Config().Replication.FollowerRate }),
+		throttle:      iosched.NewThrottle(o.Elapsed, func() int64 { return o.Config().Replication.FollowerRate }),
 		startSearches: make(chan struct{}, maxStartSearches),
 		loss:          acceptedLoss{offsets: map[string]int64{}},
 		proposals:     proposals{wake: make(chan struct{}, 1)},

@@ -45,7 +45,7 @@ import (
 // log.cleaner.io.max.bytes.per.second, which applies at once: see reconfigure.
 type Cleaner struct {
 	manager  *Manager
-	throttle *throttle
+	throttle *iosched.Throttle
 
 	mu       sync.Mutex
 	settings cleanerSettings
@@ -255,7 +255,7 @@ func (p *cleanPass) whole(h vfs.File, scan *logfile.Scanner) (record.Batch, erro
 // respect log.cleaner.io.max.bytes.per.second, and returns an error if the pass must
 // end.
 func (p *cleanPass) pace(bytes int64) error {
-	if !p.throttle.wait(bytes) {
+	if !p.wait(bytes) {
 		return errCleaningAborted
 	}
 	l := p.log

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"ottla/internal/config"
 	"ottla/internal/record"
@@ -708,56 +707,6 @@ func TestCleanFull(t *testing.T) {
 		c.clean(1)
 		c.holds("1-1 1:a=2", "2-2 2:last=x")
 		c.close()
-	}
-}
-
-// TestThrottle: what is read and written is paid for in time, over all threads,
-// and a clock that jumps costs no more than a minute.
-func TestThrottle(t *testing.T) {
-	now := time.UnixMilli(startMs)
-	var paused time.Duration
-	x := newThrottle(1000, func() time.Time { return now }, func(d time.Duration, _ <-chan struct{}) bool {
-		paused += d
-		now = now.Add(d)
-		return true
-	})
-	for range 100 {
-		x.wait(50)
-	}
-	if paused < 4900*time.Millisecond || paused > 5*time.Second {
-		t.Errorf("5,000 bytes at 1,000 a second took %v", paused)
-	}
-	now, paused = now.Add(-time.Hour), 0
-	x.wait(500)
-	if paused != 500*time.Millisecond {
-		t.Errorf("after a jump of the clock 500 bytes took %v", paused)
-	}
-	now, paused = now.Add(time.Hour), 0
-	x.wait(50)
-	if paused != 0 {
-		t.Errorf("an idle cleaner has to wait %v", paused)
-	}
-	x.setRate(0)
-	x.wait(1 << 40)
-	if paused != 0 {
-		t.Errorf("without a limit it waits %v", paused)
-	}
-	x.pause = func(d time.Duration, changed <-chan struct{}) bool {
-		x.setRate(1 << 40)
-		paused = d
-		if d > 0 && !isDone(changed) {
-			t.Error("another rate does not end a pause for the one before")
-		}
-		return true
-	}
-	x.setRate(1)
-	x.wait(3600)
-	if paused != time.Hour {
-		t.Errorf("3,600 bytes at 1 a second take %v", paused)
-	}
-	x.wait(1)
-	if paused != 0 {
-		t.Errorf("at a high rate it pays %v for what came before", paused)
 	}
 }
 

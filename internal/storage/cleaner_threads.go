@@ -1,11 +1,12 @@
 package storage
 
 import (
+	"math"
 	"runtime/debug"
-	"sync"
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/iosched"
 )
 
 // cleanerSettings are the settings log.cleaner.* for a pass.
@@ -17,6 +18,8 @@ type cleanerSettings struct {
 	// load is the load factor of the map.
 	load    float64
 	backoff time.Duration
+	// rate is in bytes per second.
+	rate int64
 }
 
 // Kafka's defaults, for options that are not set.
@@ -33,6 +36,10 @@ const minBackoff = 10 * time.Millisecond
 func newCleanerSettings(o *config.Logs) cleanerSettings {
 	threads := int64(max(1, o.CleanerThreads))
 	s := cleanerSettings{keyBytes: defaultDedupeBytes / threads, readBytes: int(defaultCleanerBytes / threads / 2), load: defaultCleanerLoad, backoff: max(o.CleanerBackoff, minBackoff)}
+	s.rate = math.MaxInt64
+	if rate := o.CleanerIOMaxBytesPerSecond; rate > 0 && rate < math.MaxInt64 {
+		s.rate = int64(rate)
+	}
 	if o.CleanerDedupeBufferSize > 0 {
 		s.keyBytes = o.CleanerDedupeBufferSize / threads
 	}
@@ -47,11 +54,12 @@ func newCleanerSettings(o *config.Logs) cleanerSettings {
 }
 
 func newCleaner(m *Manager) *Cleaner {
-	o := &m.options.Logs
-	return &Cleaner{
-		manager: m, settings: newCleanerSettings(o), changed: make(chan struct{}),
-		throttle: newThrottle(o.CleanerIOMaxBytesPerSecond, m.env.now, m.pause),
-	}
+	c := &Cleaner{manager: m, settings: newCleanerSettings(&m.options.Logs), changed: make(chan struct{})}
+	c.throttle = iosched.NewThrottle(func() time.Duration { return time.Duration(m.env.now().UnixNano()) }, func() int64 {
+		now, _ := c.currentSettings()
+		return now.rate
+	})
+	return c
 }
 
 // reconfigure applies new settings log.cleaner.*. A running pass keeps its buffers, so
@@ -59,11 +67,10 @@ func newCleaner(m *Manager) *Cleaner {
 // again. The rate changes at once.
 func (c *Cleaner) reconfigure(o *config.Logs) {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.settings = newCleanerSettings(o)
 	close(c.changed)
 	c.changed = make(chan struct{})
-	c.mu.Unlock()
-	c.throttle.setRate(o.CleanerIOMaxBytesPerSecond)
 }
 
 // currentSettings returns the current settings and a channel that is closed when they change.
@@ -137,75 +144,13 @@ func isDone(c <-chan struct{}) bool {
 	}
 }
 
-// throttle limits the I/O rate of all cleaner threads together.
-type throttle struct {
-	now func() time.Time
-	// pause waits for a time, or until changed is closed. It returns false if the
-	// node stops.
-	pause func(d time.Duration, changed <-chan struct{}) bool
-
-	mu      sync.Mutex
-	rate    float64   // bytes per second; 0 or less: no limit
-	free    time.Time // time at which the bytes so far are within the rate
-	changed chan struct{}
-}
-
-// throttleStep is the shortest pause. Shorter ones are accumulated.
-const throttleStep = 100 * time.Millisecond
-
-func newThrottle(rate float64, now func() time.Time, pause func(time.Duration, <-chan struct{}) bool) *throttle {
-	return &throttle{rate: rate, now: now, pause: pause, changed: make(chan struct{})}
-}
-
-// setRate changes the rate. Current pauses end, and earlier bytes no longer count.
-func (t *throttle) setRate(rate float64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.rate == rate {
-		return
-	}
-	t.rate, t.free = rate, time.Time{}
-	close(t.changed)
-	t.changed = make(chan struct{})
-}
-
-// wait counts bytes and pauses if the rate is exceeded. It returns false if the node
-// stops.
-func (t *throttle) wait(bytes int64) bool {
-	long, changed := t.count(bytes)
-	if long < throttleStep {
-		long = 0
-	}
-	return t.pause(long, changed)
-}
-
-// count returns the time by which the bytes are ahead of the rate. If the clock jumps
-// back, the pause is not longer than the time for the bytes.
-func (t *throttle) count(bytes int64) (time.Duration, <-chan struct{}) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.rate <= 0 {
-		return 0, t.changed
-	}
-	cost := time.Duration(min(float64(bytes)/t.rate*float64(time.Second), float64(time.Hour)))
-	now := t.now()
-	if ahead := t.free.Sub(now); ahead < 0 || ahead > cost+throttleStep+time.Minute {
-		t.free = now
-	}
-	t.free = t.free.Add(cost)
-	return t.free.Sub(now), t.changed
-}
-
-// pause waits for d, or until changed is closed. It returns false if the node stops.
-func (m *Manager) pause(d time.Duration, changed <-chan struct{}) bool {
-	if d > 0 {
-		t := time.NewTimer(d)
-		defer t.Stop()
-		select {
-		case <-t.C:
-		case <-changed:
-		case <-m.stop:
+// wait counts the bytes of all cleaner threads, and pauses while they exceed the rate. It returns false
+// if the node stops.
+func (c *Cleaner) wait(bytes int64) bool {
+	for delay := c.throttle.Add(int(bytes)); delay > 0; delay = c.throttle.Delay() {
+		if !c.manager.sleep(delay, nil) {
+			return false
 		}
 	}
-	return !isDone(m.stop)
+	return !isDone(c.manager.stop)
 }

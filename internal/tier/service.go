@@ -29,6 +29,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/coordinator"
+	"ottla/internal/iosched"
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/record"
@@ -58,7 +59,7 @@ type Service struct {
 	streams streams
 	// lookups limits the reads outside the caches. rewriting is held while an extent is in memory.
 	lookups, rewriting  chan struct{}
-	copyRate, fetchRate *replica.Throttle
+	copyRate, fetchRate *iosched.Throttle
 	counters            counters
 	problems            problems
 	marker              marker
@@ -89,8 +90,8 @@ func Start(o Options) *Service {
 		lookups: make(chan struct{}, o.Config().Remote.Readers), rewriting: make(chan struct{}, 1),
 		scheduleSoon: make(chan struct{}, 1), claimSoon: make(chan struct{}, 1), evictSoon: make(chan struct{}, 1),
 		markerSoon: make(chan struct{}, 1),
-		copyRate:   replica.NewThrottle(o.Elapsed, func() int64 { return o.Config().Remote.CopyRate }),
-		fetchRate:  replica.NewThrottle(o.Elapsed, func() int64 { return o.Config().Remote.FetchRate }),
+		copyRate:   iosched.NewThrottle(o.Elapsed, func() int64 { return o.Config().Remote.CopyRate }),
+		fetchRate:  iosched.NewThrottle(o.Elapsed, func() int64 { return o.Config().Remote.FetchRate }),
 	}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.counters.topics, s.problems.all, s.streams.ends = map[string]*traffic{}, map[string]problem{}, map[position]time.Duration{}

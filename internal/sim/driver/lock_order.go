@@ -32,11 +32,11 @@ var lockOrder = []string{
 	"replica.Manager.mu replication.FollowerSession.removing replication.acceptedLoss.mu",
 	"replication.Service.mu",
 	"replica.Partition.mu replication.fetcher.mu",
-	"replica.activeList.mu replica.Waiter.mu replica.Pending.mu replica.Throttle.mu replica.cuts.mu replication.proposals.mu",
+	"replica.activeList.mu replica.Waiter.mu replica.Pending.mu replica.cuts.mu replication.proposals.mu",
 	"storage.members.mu storage.flushTimer.mu",
 	"storage.Manager.mu storage.flusher.mu storage.background.mu storage.journalSpeed.mu",
 	"storage.Log.mu storage.Cleaner.mu",
-	"storage.dir.mu storage.bufferedFile.mu logfile.FileCache.mu storage.env.mu storage.trash.mu storage.throttle.mu storage.counter.mu storage.SlowDisk.mu",
+	"storage.dir.mu storage.bufferedFile.mu logfile.FileCache.mu storage.env.mu storage.trash.mu storage.counter.mu storage.SlowDisk.mu",
 }
 
 var (

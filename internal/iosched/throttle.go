@@ -1,4 +1,4 @@
-package replica
+package iosched
 
 import (
 	"sync"
@@ -21,7 +21,7 @@ type Throttle struct {
 // limits the credit of an idle Throttle.
 const throttleStep = 100 * time.Millisecond
 
-// NewThrottle returns a throttle on a monotonic clock. rate returns the current
+// NewThrottle returns a throttle on a clock. If that goes back, no time has passed. rate returns the current
 // bytes per second.
 func NewThrottle(elapsed func() time.Duration, rate func() int64) *Throttle {
 	return &Throttle{elapsed: elapsed, rate: rate}
@@ -35,7 +35,7 @@ func (t *Throttle) Add(bytes int) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now, rate := t.elapsed(), float64(max(1, t.rate()))
-	t.debt = max(t.debt-rate*(now-t.at).Seconds(), -rate*throttleStep.Seconds()) + float64(bytes)
+	t.debt = max(t.debt-rate*max(0, now-t.at).Seconds(), -rate*throttleStep.Seconds()) + float64(bytes)
 	t.at = now
 	if t.debt <= 0 {
 		return 0
