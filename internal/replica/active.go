@@ -20,11 +20,7 @@ func (p *Partition) activate() {
 }
 
 // Replicated tells whether the partition has other replicas.
-func (p *Partition) Replicated() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return len(p.state.replicas) > 1
-}
+func (p *Partition) Replicated() bool { return len(p.current().replicas) > 1 }
 
 // watchDisk requests the next call of Check, which looks for a stalled disk. Unlike activate, it also
 // does so for a partition without other replicas. Called with mu held.

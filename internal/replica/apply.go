@@ -33,8 +33,6 @@ func (m *Manager) Apply(img *metadata.Image, delta *metadata.Delta) error {
 	var errs []error
 	if !m.begun {
 		errs = append(errs, m.options.Storage.SettleTwins(func(id [16]byte) bool { return img.TopicByID(id) != nil }))
-	}
-	if !m.begun {
 		errs = append(errs, m.deleteReplayed(img)...)
 	}
 	for _, d := range delta.Topics {

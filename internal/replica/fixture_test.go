@@ -130,3 +130,5 @@ func testOptions(durable bool) *Options {
 func fetched(p *Partition, follower, leaderEpoch int32, offset int64) error {
 	return p.ReplicaFetched(Member{follower, 1}, Position{LeaderEpoch: leaderEpoch, Offset: offset})
 }
+
+func leadsUnderMinISR(p *Partition) bool { return p.is(leading) && p.current().underMinISR() }

@@ -43,20 +43,13 @@ func (p *Partition) follow() {
 }
 
 // InSync tells whether this replica is in the ISR.
-func (f *Follower) InSync() bool {
-	p := f.Partition
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return slices.Contains(p.state.isr, p.node)
-}
+func (f *Follower) InSync() bool { return slices.Contains(f.Partition.current().isr, f.Partition.node) }
 
 // Throttled tells whether follower.replication.throttled.rate applies. It never
 // applies to the ISR.
 func (f *Follower) Throttled() bool {
-	p := f.Partition
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return !slices.Contains(p.state.isr, p.node) && p.state.config.FollowerThrottled.Has(p.tp.Partition, p.node)
+	p, s := f.Partition, f.Partition.current()
+	return !slices.Contains(s.isr, p.node) && s.config.FollowerThrottled.Has(p.tp.Partition, p.node)
 }
 
 // Lag is the number of offsets that the log was behind the leader's high watermark

@@ -108,15 +108,12 @@ func (p *Partition) ReplicaFetched(from Member, at Position) error {
 // fetcher returns the state of the follower that sent a fetch, or an error if this node must refuse the
 // fetch. Called with mu held.
 func (p *Partition) fetcher(from Member, leaderEpoch int32) (*followerState, error) {
-	if p.closed != nil {
-		return nil, p.closed
-	}
-	if err := p.checkEpoch(leaderEpoch); err != nil {
+	if err := p.checkLeading(leaderEpoch); err != nil {
 		return nil, err
 	}
 	r := p.stateOf(from.ID)
 	switch {
-	case !p.role.is(leading) || leaderEpoch == NoEpoch:
+	case leaderEpoch == NoEpoch:
 		return nil, p.notLeader()
 	case r == nil:
 		return nil, fmt.Errorf("%w: node %d is no follower of %s-%d", ErrUnknownLeaderEpoch, from.ID, p.tp.Topic, p.tp.Partition)

@@ -429,13 +429,13 @@ func TestConfigChange(t *testing.T) {
 	p := n.mustServe("a", 0)
 	two, bad := "2", "x"
 	n.mustCommit(&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: "a", Name: "min.insync.replicas", Value: &two})
-	if !p.UnderMinISR() || p.Log().Config().MinInsyncReplicas != 2 {
+	if !leadsUnderMinISR(p) || p.Log().Config().MinInsyncReplicas != 2 {
 		t.Error("the change was not applied")
 	}
 	if err := n.commit(&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: "a", Name: "min.insync.replicas", Value: &bad}); err == nil || !strings.Contains(err.Error(), "config of topic a") {
 		t.Errorf("an invalid config: %v", err)
 	}
-	if p.UnderMinISR() {
+	if leadsUnderMinISR(p) {
 		t.Error("the default does not apply")
 	}
 	if !p.Log().Config().Delete {
@@ -443,7 +443,7 @@ func TestConfigChange(t *testing.T) {
 	}
 	// A broker's default affects every topic.
 	n.mustCommit(&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: "b", Name: "min.insync.replicas", Value: &two})
-	if p.UnderMinISR() {
+	if leadsUnderMinISR(p) {
 		t.Error("another topic's config was used")
 	}
 	if err := n.commit(&metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: "min.insync.replicas", Value: &two}); err == nil {

@@ -78,13 +78,11 @@ func (m *Manager) resumeMoves() error {
 
 // Others returns the other replicas of a partition: those in the ISR, and the rest on brokers that are not fenced.
 func (m *Manager) Others(p *Partition) (inSync, behind []int32) {
-	img := m.image.Load()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, id := range p.state.replicas {
+	img, s := m.image.Load(), p.current()
+	for _, id := range s.replicas {
 		switch broker := img.Broker(id); {
 		case id == p.node:
-		case slices.Contains(p.state.isr, id):
+		case slices.Contains(s.isr, id):
 			inSync = append(inSync, id)
 		case broker != nil && !broker.Fenced:
 			behind = append(behind, id)

@@ -139,9 +139,8 @@ func newPartition(tp storage.TopicPartition, o *Options, log *storage.Log) *Part
 // TopicPartition names the partition and its topic's id.
 func (p *Partition) TopicPartition() storage.TopicPartition { return p.tp }
 
-// Log returns the partition's log for reading only: sizes, description,
-// iteration below the high watermark. A move or a repair replaces the log; reads
-// of the old one then return logfile.ErrClosed.
+// Log returns the partition's log. Only the partition may change its records. A move or a repair replaces
+// the log; reads of the old one then return logfile.ErrClosed.
 func (p *Partition) Log() *storage.Log { return p.log.Load() }
 
 // HighWatermark is the offset below which consumers may read.
@@ -150,19 +149,24 @@ func (p *Partition) HighWatermark() int64 { return p.hw.Load() }
 // LastStableOffset is the offset below which every transaction is decided.
 func (p *Partition) LastStableOffset() int64 { return p.Log().LastStableOffset(p.hw.Load()) }
 
-// LeaderEpoch is the latest epoch from the metadata, -1 before the first.
-func (p *Partition) LeaderEpoch() int32 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.state.leaderEpoch
+// Bounds returns the log start, and the log end with the records that are not committed yet.
+func (p *Partition) Bounds() (start, end int64) {
+	log := p.Log()
+	return log.StartOffset(), log.EndOffset()
 }
 
-// Leader is the id of the leader, metadata.NoLeader if there is none.
-func (p *Partition) Leader() int32 {
+// current returns the latest state.
+func (p *Partition) current() *state {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.state.leader
+	return p.state
 }
+
+// LeaderEpoch is the latest epoch from the metadata, -1 before the first.
+func (p *Partition) LeaderEpoch() int32 { return p.current().leaderEpoch }
+
+// Leader is the id of the leader, metadata.NoLeader if there is none.
+func (p *Partition) Leader() int32 { return p.current().leader }
 
 // Leads returns nil if this node leads in that epoch. Otherwise the error is
 // ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, or the reason why
@@ -174,19 +178,7 @@ func (p *Partition) Leads(epoch int32) error {
 }
 
 // MinISR returns the min.insync.replicas that is in force, but at most the number of replicas.
-func (p *Partition) MinISR() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.state.minISR()
-}
-
-// UnderMinISR tells whether this node leads with fewer replicas in sync than
-// min.insync.replicas.
-func (p *Partition) UnderMinISR() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.role.is(leading) && p.state.underMinISR()
-}
+func (p *Partition) MinISR() int { return p.current().minISR() }
 
 // err returns the reason why the partition is not served, nil if it is served.
 func (p *Partition) err() error {

@@ -78,7 +78,7 @@ func TestMinISR(t *testing.T) {
 	}
 	mustAppend(t, p, 3)
 	wantHW(t, p, 0, "frozen below min.insync.replicas")
-	if !p.UnderMinISR() {
+	if !leadsUnderMinISR(p) {
 		t.Error("UnderMinISR is false")
 	}
 	c.MinInsyncReplicas = 1
@@ -133,7 +133,7 @@ func TestLeaderEpochs(t *testing.T) {
 	if _, err := p.DeleteRecords(0); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("DeleteRecords: %v", err)
 	}
-	if p.Leader() != other || p.LeaderEpoch() != 5 || p.UnderMinISR() {
+	if p.Leader() != other || p.LeaderEpoch() != 5 || leadsUnderMinISR(p) {
 		t.Errorf("leader %d in epoch %d", p.Leader(), p.LeaderEpoch())
 	}
 	// An older state is ignored (R2).

@@ -50,8 +50,4 @@ func (p *Partition) leftBehind(id int32) bool {
 }
 
 // HasOtherInSync tells whether another replica could be elected.
-func (p *Partition) HasOtherInSync() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return len(p.state.isr) > 1
-}
+func (p *Partition) HasOtherInSync() bool { return len(p.current().isr) > 1 }

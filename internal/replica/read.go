@@ -106,39 +106,28 @@ func (p *Partition) Read(o ReadOptions) (Read, error) {
 			err = p.readEvicted(&r, o)
 		}
 		return r, err
-	case o.WholeLog && o.Isolation == ReadUncommitted && errors.Is(err, ErrNotLeader):
-		return p.readWholeLog(o)
-	case o.AnyReplica && errors.Is(err, ErrNotLeader):
+	case (o.WholeLog || o.AnyReplica) && errors.Is(err, ErrNotLeader):
 		return p.readAsFollower(o)
 	}
 	return Read{}, err
 }
 
-// readAsFollower reads below the follower's high watermark (R15). Only the leader
-// may say that an offset does not exist, because the reader then gives up its
-// position. Only the leader reads the bucket.
+// readAsFollower reads below the follower's high watermark (R15). Only the leader may say that an offset
+// does not exist, because the reader then gives up its position. Only the leader reads the bucket.
+//
+// WholeLog also reads above the high watermark, which may be old, and tells if the log lacks the offset.
+// A repair must learn either before it gives records up.
 func (p *Partition) readAsFollower(o ReadOptions) (Read, error) {
-	f := p.Follower()
-	if f == nil || !f.InSync() || p.restoring() {
+	f, whole := p.Follower(), o.WholeLog && o.Isolation == ReadUncommitted
+	if f == nil || p.current().config.Restoring || !whole && (!o.AnyReplica || !f.InSync()) {
 		return Read{}, p.notLeader()
+	}
+	if whole {
+		o.Isolation = LogEnd
 	}
 	r, err := p.read(f.Epoch, o)
-	if r.Diverging != nil || errors.Is(err, storage.ErrOffsetOutOfRange) || errors.Is(err, storage.ErrEvicted) {
-		return Read{}, p.notLeader()
-	}
-	return r, err
-}
-
-// readWholeLog also reads above the follower's high watermark, which may be old, and tells if the log lacks
-// the offset. A repair must learn either before it gives records up.
-func (p *Partition) readWholeLog(o ReadOptions) (Read, error) {
-	f := p.Follower()
-	if f == nil || p.restoring() {
-		return Read{}, p.notLeader()
-	}
-	o.Isolation = LogEnd
-	r, err := p.read(f.Epoch, o)
-	if errors.Is(err, storage.ErrEvicted) {
+	lacks := r.Diverging != nil || errors.Is(err, storage.ErrOffsetOutOfRange)
+	if lacks && !whole || errors.Is(err, storage.ErrEvicted) {
 		return Read{}, p.notLeader()
 	}
 	return r, err

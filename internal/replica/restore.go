@@ -33,9 +33,3 @@ func (p *Partition) appendAtOwnOffsets(leaderEpoch int32, batches []byte, by wri
 	p.endAppend(appended, err == nil)
 	return err
 }
-
-func (p *Partition) restoring() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.state.config.Restoring
-}

@@ -24,7 +24,7 @@ func (p *Partition) planRecovery(was, m *metadata.Partition, c *config.Topic) (r
 		return r, nil
 	}
 	if p.mayLackMarkers(was, m) {
-		open := len(p.OpenTransactions()) > 0
+		open := len(p.Log().OpenTransactions()) > 0
 		r = behind.with(inheriting, open).with(undecided, open || p.mayBeInTransactions())
 	}
 	r = r.with(rewinding, !config.IsInternal(p.tp.Topic) && p.options.image().TopicByName(config.OffsetsTopic) != nil)
@@ -57,11 +57,7 @@ func (p *Partition) mayLackMarkers(was, m *metadata.Partition) bool {
 }
 
 // Behind tells whether this node leads a partition that may lack committed records.
-func (p *Partition) Behind() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.role.is(behind)
-}
+func (p *Partition) Behind() bool { return p.is(behind) }
 
 // Undecided tells whether this node leads in an epoch, and still refuses transactional producers
 // because Decided was not called.
@@ -73,15 +69,11 @@ func (p *Partition) Undecided(leaderEpoch int32) bool {
 
 // Inherits tells whether an undecided leader had open transactions in its log at the election.
 // It then takes no marker and no transactional record.
-func (p *Partition) Inherits() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.role.is(inheriting)
-}
+func (p *Partition) Inherits() bool { return p.is(inheriting) }
 
 // Decided makes the markers of EndTransaction durable, and admits transactional writes.
 func (p *Partition) Decided(leaderEpoch int32) error {
-	if err := p.Flush(); err != nil {
+	if err := p.Log().Flush(); err != nil {
 		return err
 	}
 	p.mu.Lock()
@@ -110,11 +102,7 @@ func (p *Partition) TakesProducers() error {
 }
 
 // Rewinding tells whether this node leads, and takes no records before EndRewind.
-func (p *Partition) Rewinding() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.role.is(rewinding)
-}
+func (p *Partition) Rewinding() bool { return p.is(rewinding) }
 
 // EndIn returns the log end if this node leads in an epoch, or an error of Leads.
 func (p *Partition) EndIn(leaderEpoch int32) (int64, error) {

@@ -35,3 +35,10 @@ func (r role) with(part role, condition bool) role {
 	}
 	return r
 }
+
+// is tells whether the partition's role has any of some parts now.
+func (p *Partition) is(parts role) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.role.is(parts)
+}
