@@ -30,6 +30,7 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/raft"
 	"ottla/internal/record"
+	"ottla/internal/repairs"
 	"ottla/internal/replica"
 	"ottla/internal/replication"
 	"ottla/internal/service"
@@ -128,7 +129,7 @@ func (x *fixture) start(cfg *config.Broker) {
 		},
 	})
 	x.must(err)
-	replicas = replica.NewManager(replica.Options{NodeID: cfg.NodeID, Storage: store, Durability: cfg.Ottla.Durability, TopicConfig: topicConfig, Log: log})
+	replicas = replica.NewManager(replica.Options{NodeID: cfg.NodeID, Storage: store, Durability: cfg.Ottla.Durability, TopicConfig: topicConfig, Log: log, Repairs: repairs.New(log, time.Now)})
 	begin := time.Now()
 	image := func() *metadata.Image { return x.controller.Image() }
 	x.h.Activity, x.h.Metrics = activity.New(4<<20, time.Now, x.h.Log), new(metrics.Metrics)

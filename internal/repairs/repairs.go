@@ -1,4 +1,5 @@
 // Package repairs remembers which damaged files a node has found, and what it has done about them.
+// It also remembers the truncations of records that may have been acknowledged.
 //
 // A node repairs its files by itself, so nothing else would tell the operator that a disk is failing.
 // All parts of a node report here. Health and the metrics show the result.
@@ -41,6 +42,7 @@ type Log struct {
 	mu     sync.Mutex
 	count  int64
 	latest []Repair // the oldest first, and one for each file
+	cuts   truncations
 }
 
 // New returns an empty Log that also writes each repair to log.
@@ -63,8 +65,12 @@ func (l *Log) Read() (count int64, latest []Repair) {
 	return l.count, slices.Clone(l.latest)
 }
 
-// Warnings returns one finding while the last repair is less than a day old.
+// Warnings returns one finding for the repairs and one for the truncations, each until a day after the last.
 func (l *Log) Warnings(node int32) []health.Finding {
+	return append(l.repairWarnings(node), l.truncationWarnings(node)...)
+}
+
+func (l *Log) repairWarnings(node int32) []health.Finding {
 	count, latest := l.Read()
 	if count == 0 || l.now().Sub(latest[len(latest)-1].At) > warnFor {
 		return nil

@@ -2,12 +2,9 @@ package replica
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
-	"time"
 
-	"ottla/internal/health"
 	"ottla/internal/metadata"
 )
 
@@ -45,20 +42,11 @@ func (e elections) after(node int32, was, is *metadata.Partition) elections {
 	return e
 }
 
-// cutsNotice is how long health reports a truncation, so that a daily check sees it.
-const cutsNotice = 24 * time.Hour
-
-// cuts knows which followers must keep what they truncate, and remembers that they have.
+// cuts knows which followers must keep what they truncate.
 type cuts struct {
-	// elapsed is Options.Elapsed. Without it, no truncation is remembered.
-	elapsed func() time.Duration
-
 	mu sync.Mutex
 	// elections has no entry for allClean.
 	elections map[partitionID]elections
-	topics    map[string]bool
-	latest    string
-	until     time.Duration
 }
 
 type partitionID struct {
@@ -81,20 +69,10 @@ func (c *cuts) follow(node int32, d metadata.TopicDelta) {
 		}
 		if is := d.New.Partition(index); is != nil {
 			id := partitionID{d.New.ID, index}
-			c.set(id, c.elections[id].after(node, was, is))
+			if c.elections[id] = c.elections[id].after(node, was, is); c.elections[id] == allClean {
+				delete(c.elections, id)
+			}
 		}
-	}
-}
-
-// set is called with mu held.
-func (c *cuts) set(id partitionID, e elections) {
-	switch {
-	case e == allClean:
-		delete(c.elections, id)
-	case c.elections == nil:
-		c.elections = map[partitionID]elections{id: e}
-	default:
-		c.elections[id] = e
 	}
 }
 
@@ -116,35 +94,6 @@ func (f *Follower) keep(from int64) {
 		message = "truncating committed records that the leader does not have"
 	}
 	p.options.Log.Warn(message, "topic", p.tp.Topic, "partition", p.tp.Partition, "offset", from, "high watermark", hw, "leader", f.Leader, "kept", kept)
-	p.options.cuts.note(p.tp.Topic, fmt.Sprintf("offsets %d to %d of %s-%d, which the leader %d lacks; kept: %s",
+	p.options.Repairs.NoteTruncation(p.tp.Topic, fmt.Sprintf("offsets %d to %d of %s-%d, which the leader %d lacks; kept: %s",
 		from, end-1, p.tp.Topic, p.tp.Partition, f.Leader, kept))
-}
-
-func (c *cuts) note(topic, detail string) {
-	if c.elapsed == nil {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.elapsed() >= c.until {
-		c.topics = map[string]bool{}
-	}
-	c.topics[topic], c.latest, c.until = true, detail, c.elapsed()+cutsNotice
-}
-
-func (c *cuts) warnings(node int32) []health.Finding {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.topics == nil || c.elapsed() >= c.until {
-		return nil
-	}
-	return []health.Finding{{
-		Code:    health.RecordsTruncated,
-		Node:    &node,
-		Message: fmt.Sprintf("broker %d has truncated records that a new leader lacks, and that may have been acknowledged", node),
-		Topics:  slices.Sorted(maps.Keys(c.topics)),
-		Detail:  "the latest are " + c.latest,
-		Remedy: "print the .cut files that the node's log names with 'ottla storage dump --print-data-log FILE', " +
-			"produce again what you need, and remove the files",
-	}}
 }

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"testing"
-	"time"
 
 	"ottla/internal/metadata"
 )
@@ -33,7 +32,6 @@ func TestFollowerKeepsWhatMayHaveBeenAcknowledged(t *testing.T) {
 		{"a compacted log is copied anew after a long absence", []*metadata.Partition{first, led(other, 3, other)}, true, false},
 	} {
 		p, c := newTestPartition(t, true), topicConfig()
-		p.options.cuts.elapsed = func() time.Duration { return 0 }
 		c.Compact = row.compact
 		p.configure(&c)
 		if row.compact { // only a log with committed records is discarded
@@ -53,7 +51,7 @@ func TestFollowerKeepsWhatMayHaveBeenAcknowledged(t *testing.T) {
 		if err := p.Follower().Truncate(EpochEnd{LeaderEpoch: 1}); err != nil || p.Log().EndOffset() != 0 {
 			t.Fatalf("%s: the log ends at %d: %v", row.name, p.Log().EndOffset(), err)
 		}
-		if found := p.options.cuts.warnings(self); (len(found) > 0) != row.keeps {
+		if found := p.options.Repairs.Warnings(self); (len(found) > 0) != row.keeps {
 			t.Errorf("%s: the findings are %v", row.name, found)
 		}
 	}

@@ -45,7 +45,7 @@ func (m *Manager) findDoubt(log *storage.Log, part *metadata.Partition) *doubt {
 	tp := log.TP()
 	if len(part.Replicas) == 1 {
 		if v := m.options.Storage.Verdict(tp); v.Incomplete() && v.Condition != logfile.Absent {
-			m.repaired(v, "no other replica exists, so the partition goes on with these files; to get its records back, put the right ones back and restart before producers write")
+			m.options.Repairs.Note(v.File, v.Reason+"; no other replica exists, so the partition goes on with these files; to get its records back, put the right ones back and restart before producers write")
 			m.logFailure(tp, log.EndDoubt())
 		}
 		return nil
@@ -107,17 +107,11 @@ func (m *Manager) followDoubt(p *Partition, now *metadata.Partition, uncleanElec
 		return
 	}
 	m.logFailure(p.tp, p.Log().EndDoubt())
+	outcome := "the replica has copied the records from its leader"
 	if leads {
-		m.repaired(d.Verdict, fmt.Sprintf("no other replica was known to have more, so the partition continues at offset %d", p.Log().EndOffset()))
-	} else {
-		m.repaired(d.Verdict, "the replica has copied the records from its leader")
+		outcome = fmt.Sprintf("no other replica was known to have more, so the partition continues at offset %d", p.Log().EndOffset())
 	}
-}
-
-func (m *Manager) repaired(d storage.Verdict, outcome string) {
-	if m.options.Repaired != nil {
-		m.options.Repaired(d.File, d.Reason+"; "+outcome)
-	}
+	m.options.Repairs.Note(d.File, d.Reason+"; "+outcome)
 }
 
 func (m *Manager) doubtOf(k key) *doubt {

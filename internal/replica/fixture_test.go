@@ -11,6 +11,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
 	"ottla/internal/record"
+	"ottla/internal/repairs"
 	"ottla/internal/storage"
 	"ottla/internal/vfs"
 )
@@ -119,7 +120,8 @@ func closed(c <-chan struct{}) bool {
 // testOptions returns the options of a Manager with or without fsync
 // durability.
 func testOptions(durable bool) *Options {
-	o := &Options{NodeID: self, Durability: config.PageCache, Metrics: new(metrics.Metrics), Log: quiet(), image: metadata.Empty, active: new(activeList), cuts: new(cuts)}
+	o := &Options{NodeID: self, Durability: config.PageCache, Metrics: new(metrics.Metrics), Log: quiet(), image: metadata.Empty, active: new(activeList), cuts: &cuts{elections: map[partitionID]elections{}}}
+	o.Repairs = repairs.New(o.Log, time.Now)
 	if durable {
 		o.Durability = config.Fsync
 	}

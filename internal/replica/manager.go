@@ -18,11 +18,11 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
+	"ottla/internal/repairs"
 	"ottla/internal/storage"
 	"ottla/internal/xsync"
 )
@@ -52,10 +52,8 @@ type Options struct {
 	ComparesLogs func(img *metadata.Image, p *metadata.Partition, uncleanElections bool) bool
 	// StoppedCleanly tells whether the last run has saved the end of each log. It may be nil.
 	StoppedCleanly func() bool
-	// Repaired is told of each damaged file that a replica has got over. It may be nil.
-	Repaired func(file, what string)
-	// Elapsed is a monotonic clock. It may be nil.
-	Elapsed func() time.Duration
+	// Repairs is told of each damaged file that a replica has got over, and of the records that it has kept.
+	Repairs *repairs.Log
 	// Replicator talks to the other nodes; nil: there are none.
 	Replicator Replicator
 
@@ -143,7 +141,7 @@ func NewManager(o Options) *Manager {
 	m.image.Store(metadata.Empty())
 	m.deleted = topicsOnDisk(o.Storage)
 	m.options.image, m.options.active = m.image.Load, new(activeList)
-	m.options.cuts = &cuts{elapsed: o.Elapsed}
+	m.options.cuts = &cuts{elections: map[partitionID]elections{}}
 	m.elected, m.moved = make(chan struct{}), make(chan struct{}, 1)
 	return m
 }

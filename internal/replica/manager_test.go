@@ -18,6 +18,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
+	"ottla/internal/repairs"
 	"ottla/internal/storage"
 	"ottla/internal/vfs"
 )
@@ -53,7 +54,8 @@ func startNode(t testing.TB, fsys vfs.FS, durability config.Durability, dirs ...
 		t.Fatal(err)
 	}
 	n.manager = NewManager(Options{
-		NodeID: self, Storage: n.storage, Durability: durability, Log: slog.New(slog.NewTextHandler(&n.said, nil)),
+		Repairs: repairs.New(quiet(), time.Now),
+		NodeID:  self, Storage: n.storage, Durability: durability, Log: slog.New(slog.NewTextHandler(&n.said, nil)),
 		TopicConfig: func(overrides map[string]string) (config.Topic, error) {
 			c := topicConfig()
 			switch overrides["min.insync.replicas"] {

@@ -10,7 +10,7 @@ import (
 
 // Warnings returns the findings about the folders of a node.
 func (m *Manager) Warnings(node int32) []health.Finding {
-	return slices.Concat(m.strayWarnings(node), m.doubtWarnings(node), m.options.cuts.warnings(node))
+	return slices.Concat(m.strayWarnings(node), m.doubtWarnings(node))
 }
 
 // doubtWarnings names the replicas that lack records, and whose partition has no leader to copy them from.

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
+	"ottla/internal/repairs"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 	"ottla/internal/vfs"
@@ -57,7 +58,7 @@ func Start(t testing.TB, set ...string) *Node {
 	}
 	n.Storage = store
 	n.Replicas = replica.NewManager(replica.Options{
-		NodeID: cfg.NodeID, Storage: store, Durability: cfg.Ottla.Durability, TopicConfig: cfg.Topic, Log: log,
+		NodeID: cfg.NodeID, Storage: store, Durability: cfg.Ottla.Durability, TopicConfig: cfg.Topic, Log: log, Repairs: repairs.New(log, time.Now),
 	})
 	t.Cleanup(func() {
 		n.Replicas.Close()
