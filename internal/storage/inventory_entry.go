@@ -16,7 +16,7 @@ func (l *Log) entry() (logfile.LogEntry, bool) {
 	if l.unmade {
 		return logfile.LogEntry{}, false
 	}
-	e := logfile.LogEntry{TopicID: l.tp.TopicID, Start: l.start, End: l.point, Cleaned: l.cleaned, GapsKnown: !l.gapsUnknown}
+	e := logfile.LogEntry{TopicID: l.tp.TopicID, Start: l.start, End: l.point, Cleaned: l.cleaned, GapsKnown: !l.gapsUnknown, Scrubbed: l.scrubbed.Load()}
 	e.Epochs = slices.Clone(logfile.EpochsBetween(l.epochs.Entries, l.start, l.point))
 	if s := l.active(); s.size > 0 && s.maxKnown && s.max.Offset < l.point {
 		e.Newest = s.max

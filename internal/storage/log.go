@@ -30,6 +30,8 @@ type Log struct {
 	floor atomic.Int64
 	// keepFrom is the offset from which retention keeps a mirrored log; see RetentionLimit.
 	keepFrom atomic.Int64
+	// scrubbed is logfile.LogEntry.Scrubbed.
+	scrubbed atomic.Int64
 	// copying is true while the log has a Future.
 	copying atomic.Bool
 	// flushTimed is true while a timer runs for flush.ms.

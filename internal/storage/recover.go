@@ -109,6 +109,7 @@ func (l *Log) load(x logfile.Expected, nameless bool) error {
 	}
 	if l.gapsUnknown = x.Entry == nil || !x.Entry.GapsKnown; x.Entry != nil {
 		l.gaps = x.Entry.Gaps
+		l.scrubbed.Store(x.Entry.Scrubbed)
 	}
 	var err error
 	if r.folder, err = cleanUpFolder(l.env.fs, l.path); err != nil {

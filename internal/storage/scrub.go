@@ -18,8 +18,7 @@ import (
 //     grows fast cannot keep the scrubber from the others.
 //  3. Damage is recorded as by any read, where a repair finds it (Log.FirstDamage).
 //     The turn goes on with the next segment.
-//  4. After a start it begins at the share of the bytes that the clock shows of the interval. So a node
-//     that restarts goes on about where it was, and the last logs do not starve.
+//  4. The position goes into the inventory now and then, so restarts do not starve the last logs.
 //
 // Rejected: a fixed rate. It reads a small dir needlessly often, and a large one too
 // seldom.
@@ -29,6 +28,8 @@ type scrubber struct {
 	share float64
 	// credit is the number of bytes that the scrubber may verify now.
 	credit float64
+	// steps counts the steps since the position was saved.
+	steps int
 	// size is the number of bytes in the dir's logs.
 	size float64
 	// sizeSteps is the number of steps until size is measured again.
@@ -41,6 +42,8 @@ type scrubber struct {
 const (
 	// scrubSteps is the number of steps of a pass: one in six seconds by default.
 	scrubSteps = 100_000
+	// scrubSaves is the number of steps between two saves: an hour by default.
+	scrubSaves = 600
 	// sizesPerStep is the number of logs whose size a step reads, on average.
 	sizesPerStep = 1000
 	// leastScrubPause is the shortest time between two steps.
@@ -52,24 +55,17 @@ func (m *Manager) startScrubbers(interval time.Duration) {
 		return
 	}
 	pause := max(interval/scrubSteps, leastScrubPause)
-	fraction := math.Mod(float64(m.env.now().UnixNano())/float64(interval), 1)
 	for _, d := range m.dirs {
-		m.every(pause, newScrubber(d, min(1, pause.Seconds()/interval.Seconds()), fraction).step)
+		m.every(pause, newScrubber(d, min(1, pause.Seconds()/interval.Seconds())).step)
 	}
 }
 
-// newScrubber begins at the segment that has a fraction of the dir's bytes before it.
-func newScrubber(d *dir, share, fraction float64) *scrubber {
+func newScrubber(d *dir, share float64) *scrubber {
 	s := &scrubber{dir: d, share: share, goal: math.MaxInt64}
-	skip := int64(fraction * s.dirSize())
 	for _, l := range d.manager.list(d) {
-		l.mu.Lock()
-		for _, x := range l.segments {
-			if skip >= 0 {
-				s.at, skip = logfile.OffsetLine{PartitionKey: l.key(), Offset: x.base}, skip-x.size
-			}
+		if place := l.scrubbed.Load(); place > 0 {
+			s.at = logfile.OffsetLine{PartitionKey: l.key(), Offset: place - 1}
 		}
-		l.mu.Unlock()
 	}
 	return s
 }
@@ -82,6 +78,22 @@ func (s *scrubber) step() {
 	if s.credit = min(s.credit+size*s.share, size); s.credit >= min(batchesBytes, size) {
 		s.spend(s.dir.manager.list(s.dir))
 	}
+	s.steps++
+	if s.steps >= scrubSaves {
+		s.save()
+	}
+}
+
+func (s *scrubber) save() {
+	for _, l := range s.dir.manager.list(s.dir) {
+		var place int64
+		if l.key() == s.at.PartitionKey {
+			place = s.at.Offset + 1
+		}
+		l.scrubbed.Store(place)
+	}
+	s.steps = 0
+	_ = s.dir.record() // the next save tries again
 }
 
 func (s *scrubber) dirSize() float64 {

@@ -36,7 +36,7 @@ func TestFlippedHeadersAreFound(t *testing.T) {
 					want = want[1:]
 				}
 				o, _ = flipped()
-				newScrubber(o.dir, 1, 0).step()
+				newScrubber(o.dir, 1).step()
 				if partitions, _ := o.m.Damaged(); partitions != 1 || !isCorrupt(last) {
 					t.Errorf("%s: the scrubber found %d partitions, Batches %v", what, partitions, last)
 				}
@@ -50,7 +50,7 @@ func TestScrubberFindsUnreadableSectors(t *testing.T) {
 		o, batches := damaged(t)
 		o.SetHighWatermark(60)
 		o.fs.Add(vfs.Rule{Op: vfs.OpRead, Path: "t-0/" + logfile.SegmentName(17, logfile.LogSuffix), Err: failure})
-		newScrubber(o.dir, 1, 0).step()
+		newScrubber(o.dir, 1).step()
 		if at, known := o.FirstDamage(); known != want || known && at != 17 {
 			t.Errorf("%v: damage at %d, %t", failure, at, known)
 		}
@@ -67,7 +67,7 @@ func TestScrubberForgetsAnErrorThatHasPassed(t *testing.T) {
 	o.SetHighWatermark(60)
 	o.fs.Add(vfs.Rule{Op: vfs.OpRead, Path: logfile.SegmentName(17, logfile.LogSuffix), Err: syscall.EIO})
 	for _, want := range []bool{true, false} {
-		newScrubber(o.dir, 1, 0).step()
+		newScrubber(o.dir, 1).step()
 		if _, known := o.FirstDamage(); known != want {
 			t.Errorf("damage is known: %t", known)
 		}
@@ -85,7 +85,7 @@ func TestScrubberKeepsItsPaceAndItsPlace(t *testing.T) {
 	}
 	grow(o.Log, 2)
 	grow(must(o.m.Create(TopicPartition{Topic: "u", TopicID: [16]byte{2}}, o.o.Default, [16]byte{}))(t), 2)
-	s := newScrubber(o.dir, 1.0/8, 0)
+	s := newScrubber(o.dir, 1.0/8)
 	step := func(want string) {
 		t.Helper()
 		s.step()
@@ -93,12 +93,14 @@ func TestScrubberKeepsItsPaceAndItsPlace(t *testing.T) {
 			t.Fatalf("at %v, want %s", s.at, want)
 		}
 	}
-	step("t0")
+	step("0")
 	step("t1")
 	grow(o.Log, 4) // for its next turn; a step now earns a batch
 	step("u0")
+	s.steps = scrubSaves
 	step("u1")
 	o.reopen()
-	s = newScrubber(o.dir, 1.0/8, 0.8) // t has six of the eight batches
-	step("u1")
+	s = newScrubber(o.dir, 1.0/8)
+	step("t0")
+	step("t1")
 }

@@ -88,7 +88,7 @@ func TestWithDamage(t *testing.T) {
 		o.SetHighWatermark(60)
 		before := len(o.m.WithDamage())
 		damage(o)
-		newScrubber(o.dir, 1, 0).step()
+		newScrubber(o.dir, 1).step()
 		if after := len(o.m.WithDamage()); before != 0 || after != 1 {
 			t.Errorf("%s: %d damaged logs before, %d after", name, before, after)
 		}

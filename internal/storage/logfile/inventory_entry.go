@@ -10,6 +10,7 @@ import (
 //
 // It is encoded as the topic id with its length, and then varints: Start, End, Cleaned, CompactedBelow,
 // CompactedBytes, Newest, Segments, GapsKnown, and the three lists, each as its length and its pairs.
+// Scrubbed follows unless it is 0.
 type LogEntry struct {
 	TopicID [16]byte
 	// Start is the log start offset. The log has no gap from there to End, except for Gaps and evicted records.
@@ -34,6 +35,8 @@ type LogEntry struct {
 	Aborts []Span
 	// Epochs are the leader epochs that begin below End. They are unknown if there is none.
 	Epochs []EpochEntry
+	// Scrubbed is 1 more than the offset at which the scrubber goes on. It is 0 in all other logs of the dir.
+	Scrubbed int64
 }
 
 // Append appends the encoded entry to b.
@@ -53,6 +56,9 @@ func (e *LogEntry) Append(b []byte) []byte {
 	b = appendVarints(b, int64(len(e.Epochs)))
 	for _, x := range e.Epochs {
 		b = appendVarints(b, int64(x.Epoch), x.Start)
+	}
+	if e.Scrubbed > 0 {
+		b = appendVarints(b, e.Scrubbed)
 	}
 	return b
 }
@@ -74,6 +80,9 @@ func (v *Inventory) Entry(key PartitionKey) *LogEntry {
 	}
 	for range r.count() {
 		e.Epochs = append(e.Epochs, EpochEntry{int32(r.next()), r.next()})
+	}
+	if len(r.rest) > 0 {
+		e.Scrubbed = r.next()
 	}
 	if r.failed {
 		return nil
