@@ -151,12 +151,15 @@ func withSegmentOfAnotherLog(t *testing.T) *cleanTest {
 	return orders
 }
 
-func TestLongerSegmentOfAnotherLogIsForeign(t *testing.T) {
+func TestLongerSegmentOfAnotherLogIsNotServed(t *testing.T) {
 	orders := withSegmentOfAnotherLog(t)
 	orders.check(orders.up())
 	for range 2 {
-		if v := orders.m.Verdict(orders.TP()); v.Condition != logfile.Foreign || v.Intact != 0 {
-			t.Errorf("the verdict is %+v", v)
+		if v := orders.m.Verdict(orders.TP()); v.Condition != logfile.Short || v.Intact != 0 || orders.EndOffset() != 5 {
+			t.Errorf("the log ends at %d, and the verdict is %+v", orders.EndOffset(), v)
+		}
+		if read, err := orders.readAll(0, 1<<20); len(read) > 0 || !isCorrupt(err) {
+			t.Errorf("a consumer gets %d batches: %v", len(read), err)
 		}
 		orders.down(false)
 		orders.check(orders.up())
@@ -209,9 +212,23 @@ func TestCrashAtAnyPointOfAStartLeavesTheVerdict(t *testing.T) {
 		again := &oneLog{t: t, mem: mem, o: orders.o}
 		again.o.FS = mem
 		orders.check(again.up())
-		if v := again.m.Verdict(again.TP()); v.Condition != logfile.Foreign {
+		if v := again.m.Verdict(again.TP()); v.Condition != logfile.Short || v.Intact != 0 {
 			t.Errorf("after crash %d of %d the verdict is %+v", i, len(crashes), v)
 		}
 		again.m.abandon()
+	}
+}
+
+// The inventory has no end for a log whose recovery point has never moved.
+func TestYoungFolderThatReturnsAfterACleanStopIsWhole(t *testing.T) {
+	c := newCleanTest(t, func(o *Options) { o.InventoryMark = testMark })
+	c.put(record.BuilderOptions{}, kv("key", "value"))
+	c.check(errors.Join(c.Flush(), c.dir.writeFlushed(), c.dir.record()))
+	c.down(false)
+	c.check(c.mem.Rename(folderPath, "/away"))
+	c.check(openManager(t, c.o).Close(-1))
+	c.check(errors.Join(c.mem.Rename("/away", folderPath), c.up()))
+	if read, err := c.readAll(0, 1<<20); len(read) != 1 || c.m.Verdict(c.TP()).Condition != logfile.Whole {
+		t.Errorf("a consumer gets %d batches: %v; the verdict is %+v", len(read), err, c.m.Verdict(c.TP()))
 	}
 }

@@ -213,6 +213,12 @@ func (r *recovery) run() error {
 		if err := r.scan(); err != nil {
 			return err
 		}
+		if r.expected.Overlong(l.end) {
+			if err := r.setAsideLast(); err != nil {
+				return err
+			}
+			continue
+		}
 		if l.end >= r.snapshot {
 			return nil
 		}

@@ -135,6 +135,27 @@ func (r *recovery) moveAside(s *segment) error {
 	return s.removeFiles()
 }
 
+// setAsideLast removes a last segment that the log did not have when it was closed. It may belong to
+// another partition, whose records the consumers of this one must not get. The log is then Short.
+func (r *recovery) setAsideLast() error {
+	l, s := r.log, r.log.active()
+	l.env.repaired(s.file.Path(), r.expected.OverlongReason(l.end)+"; it is kept as a .cut file")
+	s.unpin()
+	if err := r.moveAside(s); err != nil {
+		return err
+	}
+	l.segments, r.cut = l.segments[:len(l.segments)-1], true
+	l.names++
+	if s.base > r.expected.Point && len(l.segments) > 0 {
+		return nil
+	}
+	empty, err := l.createSegment(min(s.base, r.expected.Point), l.config.Load())
+	if err == nil {
+		l.segments = append(l.segments, empty)
+	}
+	return err
+}
+
 // cutAt truncates the file of a log outside a Manager at the end of the scan. Below
 // the recovery point more batches must follow. If bytes follow, they are damaged,
 // and truncating them would lose acknowledged records.

@@ -144,7 +144,8 @@ func (v *Evidence) Expect(key PartitionKey, id [16]byte, all []*Evidence) Expect
 	switch {
 	case x.Entry != nil:
 		x.Flushed = max(x.Flushed, x.Entry.End)
-		x.Clean = x.Clean && x.Point == x.Entry.End // otherwise the folder was away or broken during the last run
+		_, closed := v.Points[key]
+		x.Clean = x.Clean && closed && x.Point == x.Entry.End // otherwise the folder was away or broken during the last run
 	case !v.Valid:
 		if e := v.Inventory.Entry(key); e != nil && SameTopic(id, e.TopicID) {
 			x.Outdated = e

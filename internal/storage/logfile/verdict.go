@@ -68,10 +68,18 @@ func (x *Expected) foreign(f Found) (why string) {
 		return "it has batches of an earlier leader epoch, which a later leader has replaced"
 	case f.Nameless && (f.Holes || x.Clean && f.End != x.Point):
 		return "it has neither its topic id nor its records, so it may belong to another topic"
-	case x.Clean && f.End > x.Point:
-		return fmt.Sprintf("it was closed at offset %d and now ends at %d, so it may have a segment of another partition", x.Point, f.End)
+	case x.Overlong(f.End):
+		return x.OverlongReason(f.End)
 	}
 	return ""
+}
+
+// Overlong tells whether a log ends after the offset at which the inventory saw it closed.
+func (x *Expected) Overlong(end int64) bool { return x.Entry != nil && x.Clean && end > x.Point }
+
+// OverlongReason describes a log that is Overlong.
+func (x *Expected) OverlongReason(end int64) string {
+	return fmt.Sprintf("the log was closed at offset %d and now ends at %d, so its last segment may belong to another partition", x.Point, end)
 }
 
 // EndsEarly describes a log that is Short.
