@@ -2,13 +2,11 @@ package storage
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"math"
 
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
-	"ottla/internal/vfs"
 )
 
 // resync finds the next valid batch after damaged bytes:
@@ -59,12 +57,9 @@ func (x *resync) after(pos int64) (int64, record.Batch, error) {
 	}
 	at, want := pos+damaged.Size, damaged.Header.NextOffset()
 	b, err := x.validAt(at, crc)
-	if b != nil {
-		var wrong bool
-		if wrong, err = x.misplaced(b, at, want); wrong {
-			pos, at = at, at+int64(b.Length())+record.OverheadLen
-			b, err = x.validAt(at, crc)
-		}
+	if b != nil && x.misplaced(b, at, want) {
+		pos, at = at, at+int64(b.Length())+record.OverheadLen
+		b, err = x.validAt(at, crc)
 	}
 	if b != nil || err != nil {
 		return at, b, err
@@ -72,26 +67,15 @@ func (x *resync) after(pos int64) (int64, record.Batch, error) {
 	return x.search(pos, crc)
 }
 
-// misplaced tells whether the batch at pos should begin at the offset want, but does not. The CRC does
-// not cover the base offset. want comes from a damaged batch, so it proves nothing alone. The batch
+// misplaced tells whether the batch at pos should begin at the offset want, but does not. After damage,
+// order cannot see an offset that is too low. want comes from a damaged batch, so it proves nothing alone. The batch
 // after this one must also have the offset that follows from want.
-func (x *resync) misplaced(b record.Batch, pos, want int64) (bool, error) {
-	if b.BaseOffset() == want {
-		return false, nil
+func (x *resync) misplaced(b record.Batch, pos, want int64) bool {
+	next, scan := x.below, logfile.NewScanner(x.h, pos+int64(b.Length())+record.OverheadLen, x.size, x.header[:])
+	if scan.Next() {
+		next = scan.Header.BaseOffset()
 	}
-	next, err := baseOffsetAt(x.h, pos+int64(b.Length())+record.OverheadLen, x.size, x.below)
-	return err == nil && next == want+int64(b.LastOffsetDelta())+1, err
-}
-
-// baseOffsetAt returns the base offset of the batch at pos, or atEnd if the file of
-// size bytes ends before it.
-func baseOffsetAt(h vfs.File, pos, size, atEnd int64) (int64, error) {
-	var field [8]byte
-	if pos+int64(len(field)) > size {
-		return atEnd, nil
-	}
-	err := logfile.ReadFull(h, field[:], pos)
-	return int64(binary.BigEndian.Uint64(field[:])), err
+	return b.BaseOffset() != want && next == want+int64(b.LastOffsetDelta())+1
 }
 
 // search tries each position after pos, and returns the first that has a valid batch.
