@@ -27,7 +27,7 @@ func (h *Handler) writerOf(r *Request, named []byte) (service.Writer, error) {
 
 // check is service.WriteCheck.Check. A request waits for the schema registry only once.
 func (c *produceCall) check(ctx context.Context, p *replica.Partition, batch record.Batch) error {
-	if c.noRegistry != nil && (p.Log().SchemaValidation().Enabled() || p.Log().Delay().Target != "") {
+	if c.noRegistry != nil && (p.SchemaValidation().Enabled() || p.Delay().Target != "") {
 		return c.noRegistry
 	}
 	err := c.h.Writes.Check(ctx, &c.writer, p, batch)

@@ -261,8 +261,8 @@ func TestFailoverAbortsWhatIsOpenWhoeverIsKilledWhen(t *testing.T) {
 			mirror.kill(victim)
 			mirror.await("the promotion", func() bool { return mirror.config(topic, config.MirrorName) == "" })
 			mirror.start(victim)
-			if _, p := mirror.lead(topic); len(p.Log().OpenTransactions()) > 0 || p.Log().EndOffset() != 3 {
-				t.Fatalf("%s ends at %d, with %v", topic, p.Log().EndOffset(), p.Log().OpenTransactions())
+			if _, p := mirror.lead(topic); len(p.OpenTransactions()) > 0 || p.Log().EndOffset() != 3 {
+				t.Fatalf("%s ends at %d, with %v", topic, p.Log().EndOffset(), p.OpenTransactions())
 			}
 			mirror.write(topic, "here")
 			mirror.awaitValues(topic, "committed", "here")

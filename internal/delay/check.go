@@ -19,7 +19,7 @@ import (
 // Check is service.WriteCheck.CheckDelayed.
 // mayDelete tells whether the producer may delete records of the topic.
 func (s *Service) Check(ctx context.Context, p *replica.Partition, batch record.Batch, mayDelete func() bool) error {
-	c := check{from: p.TopicPartition(), rules: p.Log().Delay(), nowMs: s.host.Now().UnixMilli(), mayDelete: sync.OnceValue(mayDelete)}
+	c := check{from: p.TopicPartition(), rules: p.Delay(), nowMs: s.host.Now().UnixMilli(), mayDelete: sync.OnceValue(mayDelete)}
 	c.target, c.noTarget = s.findTarget(c.rules.Target, c.from.Partition)
 	if err := c.all(batch.Records(s.host.Codecs)); err != nil || c.target == nil || !c.target.schemas.Enabled() {
 		return err

@@ -91,7 +91,7 @@ func (l *leader) reset() {
 	}
 	l.start, _ = l.partition.Bounds()
 	l.trimmed = l.host.Elapsed()
-	l.backlog = newBacklog(l.start, l.host.Codecs, func() (File, error) { return l.partition.Log().CreateTemp() })
+	l.backlog = newBacklog(l.start, l.host.Codecs, func() (File, error) { return l.partition.CreateTemp() })
 	l.update(func(s *status) { s.loading, s.nextDue, s.pendingBytes, s.seen = true, never, 0, 0 })
 }
 
@@ -102,13 +102,13 @@ func (l *leader) round(ctx context.Context) (dueIn time.Duration, err error) {
 			l.reset()
 		}
 	}()
-	wasPaused := l.partition.Log().Delay().Paused // before the end, which then is behind what an operator has skipped
+	wasPaused := l.partition.Delay().Paused // before the end, which then is behind what an operator has skipped
 	nowMs := l.options.Reached()
 	_, end := l.partition.Bounds()
 	if err := l.catchUp(ctx, end); err != nil {
 		return 0, err
 	}
-	cfg := l.partition.Log().Delay()
+	cfg := l.partition.Delay()
 	next, err := l.backlog.next(cfg.DefaultMs)
 	if err != nil {
 		return 0, err

@@ -84,7 +84,7 @@ func (l *leader) describe() *health.DelayPartition {
 	s := l.status
 	l.mu.Unlock()
 	d, waited := s.DelayPartition, l.host.Elapsed()-s.failingSince
-	d.Loading, d.Paused = s.loading, l.partition.Log().Delay().Paused
+	d.Loading, d.Paused = s.loading, l.partition.Delay().Paused
 	d.Blocked = d.Obstacle != "" && waited >= patience || d.Loading && waited >= lateAfter
 	if s.nextDue != never {
 		d.NextDue = new(time.UnixMilli(min(s.nextDue, lastShownMs)).UTC())

@@ -14,7 +14,7 @@ const keptShare = 10
 // Usage is service.WriteCheck.DelayedBytes: the size of the pending records, and of those that the leader has not read yet.
 // If space is scarce, it is all that the partition has on disk, with its temporary files.
 func (s *Service) Usage(p *replica.Partition) int64 {
-	kept := p.Log().SizeFrom(0)
+	kept := p.SizeFrom(0)
 	l := s.leaderOf(p)
 	switch {
 	case p.MirrorPhase() != "": // only the source knows what is pending
@@ -25,10 +25,10 @@ func (s *Service) Usage(p *replica.Partition) int64 {
 	l.mu.Lock()
 	pending, seen, temporary := l.status.pendingBytes, l.status.seen, l.status.DiskBytes
 	l.mu.Unlock()
-	if p.Log().SpaceIsScarce() {
-		return p.Log().Size() + temporary
+	if p.SpaceIsScarce() {
+		return p.Size() + temporary
 	}
-	return max(pending+p.Log().SizeFrom(seen), kept/keptShare)
+	return max(pending+p.SizeFrom(seen), kept/keptShare)
 }
 
 // Cancels and skips pass a storage quota while their partition has room for them.

@@ -187,7 +187,7 @@ func (m *mirror) applyFloors(v view) {
 				floor = offsets[placed.ID]
 			}
 			if p, err := m.host.Replicas.Partition(name, placed.ID); err == nil {
-				p.Log().SetFloor(floor)
+				p.SetFloor(floor)
 			}
 		}
 	}

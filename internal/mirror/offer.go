@@ -324,7 +324,7 @@ func (s *Service) sampleEnds(wanted func(topic string) bool) (ends []sampledEnd)
 			continue
 		}
 		e := sampledEnd{tp.TopicID, tp.Partition, end.LeaderEpoch, link.Cut{Offset: end.Offset}}
-		for _, open := range p.Log().OpenTransactions() {
+		for _, open := range p.OpenTransactions() {
 			if open.TxnFirstOffset < end.Offset {
 				e.Aborted = append(e.Aborted, link.Transaction{ProducerID: open.ProducerID, FirstOffset: open.TxnFirstOffset})
 			}

@@ -64,7 +64,7 @@ type partition struct {
 
 func (s *Service) newPartition(l *replica.Leadership) *partition {
 	_, end := l.Partition.Bounds()
-	context.AfterFunc(l.Context, func() { l.Partition.Log().KeepFrom(0) })
+	context.AfterFunc(l.Context, func() { l.Partition.KeepFrom(0) })
 	return &partition{
 		Leadership: l, service: s, tp: l.Partition.TopicPartition(), beganMs: s.host.Now().UnixMilli(),
 		reached: end, sourceStart: -1, sourceEnd: -1, failingSince: s.host.Elapsed(),
@@ -253,7 +253,7 @@ func (p *partition) judge(now time.Duration) (answers, blocked bool) {
 
 func (p *partition) describeLog(v view, d *link.Partition) {
 	d.Stable = p.Partition.LastStableOffset()
-	for _, open := range p.Partition.Log().OpenTransactions() {
+	for _, open := range p.Partition.OpenTransactions() {
 		d.Open = append(d.Open, link.Transaction{ProducerID: open.ProducerID, FirstOffset: open.TxnFirstOffset})
 	}
 	if d.Settled {

@@ -143,7 +143,7 @@ func (r *route) lookBack(end, offsets int64) {
 // skip continues at the start of the source.
 func (r *route) skip(ctx context.Context, to int64, nothingFollows bool) error {
 	if nothingFollows {
-		if err := r.abortBefore(to, r.p.Partition.Log().OpenTransactions()); err != nil {
+		if err := r.abortBefore(to, r.p.Partition.OpenTransactions()); err != nil {
 			return err
 		}
 	}
@@ -162,7 +162,7 @@ func (r *route) closeGap(n *note, batches []byte, end int64) error {
 	if end >= min(base, r.skipTo) {
 		return nil
 	}
-	open := r.p.Partition.Log().OpenTransactions()
+	open := r.p.Partition.OpenTransactions()
 	if end+int64(len(open)) > base && n.deletesDone(r.p.tp.Topic) { // the outcome of records that are done with does not matter
 		open = slices.DeleteFunc(open, func(s storage.ProducerState) bool { return hasTransaction(batches, s.ProducerID) })
 	}

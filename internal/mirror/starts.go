@@ -58,7 +58,7 @@ func (p *partition) limitRetention(v view) {
 	if !v.keepsLess(p.tp.Topic) {
 		p.update(func() { limit = p.sourceStart })
 	}
-	p.Partition.Log().KeepFrom(limit)
+	p.Partition.KeepFrom(limit)
 	if start, _ := p.Partition.Bounds(); start > p.toldStart && p.Partition.RaiseStart(start) == nil { // which tells idle followers
 		p.toldStart = start
 	}

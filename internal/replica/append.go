@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"ottla/internal/config"
 	"ottla/internal/metrics"
 	"ottla/internal/record"
 	"ottla/internal/storage"
@@ -57,6 +58,24 @@ func (p *Partition) AppendInEpoch(leaderEpoch int32, records []byte, o AppendOpt
 	}
 	return appended, err
 }
+
+// SchemaValidation returns what the topic's config requires to be checked against the schema registry.
+func (p *Partition) SchemaValidation() config.SchemaValidation { return p.Log().SchemaValidation() }
+
+// TakesDeadLetters tells whether the topic's config allows share groups to write dead letters to it.
+func (p *Partition) TakesDeadLetters() bool { return p.Log().Config().DeadLetters }
+
+// Size is the size of the log on this node's disk, in bytes.
+func (p *Partition) Size() int64 { return p.Log().Size() }
+
+// Overhead is what the log takes on this node's disk besides Size.
+func (p *Partition) Overhead() int64 { return p.Log().Overhead() }
+
+// SpaceIsScarce is storage.Log.SpaceIsScarce.
+func (p *Partition) SpaceIsScarce() bool { return p.Log().SpaceIsScarce() }
+
+// SizeFrom is Size from an offset on, or from the log start if that is higher.
+func (p *Partition) SizeFrom(offset int64) int64 { return p.Log().SizeFrom(offset) }
 
 // countAppend counts an append request and the written data.
 func (p *Partition) countAppend(bytes int, messages int64, err error) {

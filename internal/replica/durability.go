@@ -26,6 +26,9 @@ func (p *Partition) awaitsFlush(log *storage.Log, end int64) bool {
 	return flushed < end && (marker || p.durable.Load())
 }
 
+// Flush makes the records of this replica durable, whatever the mode.
+func (p *Partition) Flush() error { return p.Log().Flush() }
+
 // noteUnflushed remembers a durable partition with unflushed records, for flushNoted. It got or
 // recovered those records while it was in page-cache mode. The caller holds applying.
 func (m *Manager) noteUnflushed(p *Partition) {

@@ -36,7 +36,7 @@ func (p *Partition) Facts(now time.Time) facts.Partition {
 	for _, s := range []writeSample{samples.older, samples.newer} {
 		if age := now.Unix() - s.second; age <= 3*sampleSeconds && s.offset < described.End {
 			seconds := float64(max(age, sampleSeconds/3)) // one batch is no high rate
-			described.RecordRate, described.ByteRate = float64(described.End-s.offset)/seconds, float64(p.Log().SizeFrom(s.offset))/seconds
+			described.RecordRate, described.ByteRate = float64(described.End-s.offset)/seconds, float64(p.SizeFrom(s.offset))/seconds
 			break
 		}
 	}

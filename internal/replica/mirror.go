@@ -7,6 +7,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
+	"ottla/internal/storage"
 )
 
 // ErrMirrored refuses what would shift or delete the offsets of a mirrored topic. No client repeats such a request.
@@ -74,6 +75,15 @@ func (p *Partition) AllEndAt(offset int64) bool {
 
 // MirrorPhase returns the mirror phase in the partition's current config, which decides who may append.
 func (p *Partition) MirrorPhase() config.MirrorPhase { return p.current().config.Mirror }
+
+// KeepFrom keeps the retention of a mirrored topic from deleting an offset, and those after it.
+func (p *Partition) KeepFrom(offset int64) { p.Log().KeepFrom(offset) }
+
+// SetFloor keeps compaction and tiering of a mirrored topic below an offset.
+func (p *Partition) SetFloor(offset int64) { p.Log().SetFloor(offset) }
+
+// OpenTransactions lists the producers that have a transaction open, the oldest one first.
+func (p *Partition) OpenTransactions() []storage.ProducerState { return p.Log().OpenTransactions() }
 
 // Compacts tells whether the topic's cleanup.policy has compact.
 func (p *Partition) Compacts() bool { return p.current().config.Compact }

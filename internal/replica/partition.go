@@ -139,8 +139,9 @@ func newPartition(tp storage.TopicPartition, o *Options, log *storage.Log) *Part
 // TopicPartition names the partition and its topic's id.
 func (p *Partition) TopicPartition() storage.TopicPartition { return p.tp }
 
-// Log returns the partition's log. Only the partition may change its records. A move or a repair replaces
-// the log; reads of the old one then return logfile.ErrClosed.
+// Log returns the partition's log for reading only: sizes, description,
+// iteration below the high watermark. A move or a repair replaces the log; reads
+// of the old one then return logfile.ErrClosed.
 func (p *Partition) Log() *storage.Log { return p.log.Load() }
 
 // HighWatermark is the offset below which consumers may read.
@@ -148,12 +149,6 @@ func (p *Partition) HighWatermark() int64 { return p.hw.Load() }
 
 // LastStableOffset is the offset below which every transaction is decided.
 func (p *Partition) LastStableOffset() int64 { return p.Log().LastStableOffset(p.hw.Load()) }
-
-// Bounds returns the log start, and the log end with the records that are not committed yet.
-func (p *Partition) Bounds() (start, end int64) {
-	log := p.Log()
-	return log.StartOffset(), log.EndOffset()
-}
 
 // current returns the latest state.
 func (p *Partition) current() *state {

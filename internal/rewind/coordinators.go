@@ -123,7 +123,7 @@ func (s *Service) rewindShard(ctx context.Context, r *request, shard int32) erro
 	}
 	p, failure := s.host.Replicas.Partition(r.Topic, shard)
 	if failure == nil {
-		failure = p.Log().Flush()
+		failure = p.Flush()
 	}
 	return cmp.Or(err, failure)
 }

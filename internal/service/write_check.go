@@ -95,7 +95,7 @@ func (c *WriteCheck) Check(ctx context.Context, w *Writer, p *replica.Partition,
 	if !w.Authorized && !c.allows(w, acl.Write, topic) {
 		return protocol.TopicAuthorizationFailed
 	}
-	if w.Kind == DeadLetters && (!p.Log().Config().DeadLetters || config.IsInternal(topic)) {
+	if w.Kind == DeadLetters && (!p.TakesDeadLetters() || config.IsInternal(topic)) {
 		return protocol.Errorf(protocol.InvalidTopicException, "Topic %s takes no dead letters: it is internal, or does not have %s=true.", topic, config.DeadLettersEnable)
 	}
 	if w.Kind == Producer && len(batches) >= record.HeaderLen && record.Batch(batches).ProducerEpoch() == record.LetterEpoch {
@@ -112,12 +112,12 @@ func (c *WriteCheck) Check(ctx context.Context, w *Writer, p *replica.Partition,
 	if len(batches) == 0 {
 		return nil
 	}
-	if rules := p.Log().SchemaValidation(); applies&checkSchemas != 0 && rules.Enabled() {
+	if rules := p.SchemaValidation(); applies&checkSchemas != 0 && rules.Enabled() {
 		if err := c.schemas(ctx, w, p, rules, batches); err != nil {
 			return err
 		}
 	}
-	if target := p.Log().Delay().Target; applies&checkDelay != 0 && target != "" {
+	if target := p.Delay().Target; applies&checkDelay != 0 && target != "" {
 		return c.delayed(ctx, w, p, target, batches)
 	}
 	return nil
@@ -129,7 +129,7 @@ const maxWithdrawalBytes = 4 << 10
 // exempt returns the refusal of a quota, unless a batch only cancels or skips delayed records. That frees space.
 func (c *WriteCheck) exempt(refusal error, applies checks, p *replica.Partition, batch record.Batch) error {
 	switch {
-	case applies&checkDelay == 0 || p.Log().Delay().Target == "" || len(batch) == 0:
+	case applies&checkDelay == 0 || p.Delay().Target == "" || len(batch) == 0:
 		return refusal
 	case checkReadable(p, batch) != nil || !c.OnlyWithdraw(batch.Records(c.Codecs)):
 		return refusal
@@ -147,7 +147,7 @@ const markerBytes = 80
 // AdmitMarker tells whether the storage quotas let a writer add a partition to a transaction. Beyond a
 // quota, the marker in a delay topic counts as a cancel, because the transaction may have only those.
 func (c *WriteCheck) AdmitMarker(ctx context.Context, w *Writer, p *replica.Partition) bool {
-	return !errors.Is(c.Check(ctx, w, p, nil), protocol.PolicyViolation) || p.Log().Delay().Target != "" && c.AdmitWithdrawal(p, markerBytes)
+	return !errors.Is(c.Check(ctx, w, p, nil), protocol.PolicyViolation) || p.Delay().Target != "" && c.AdmitWithdrawal(p, markerBytes)
 }
 
 func (c *WriteCheck) allows(w *Writer, op acl.Operation, topic string) bool {
@@ -159,7 +159,7 @@ func (c *WriteCheck) schemas(ctx context.Context, w *Writer, p *replica.Partitio
 		return err
 	}
 	records := batch.Records(c.Codecs)
-	if p.Log().Delay().Target != "" {
+	if p.Delay().Target != "" {
 		if c.OnlyWithdraw(records) { // also while the registry is away
 			return nil
 		}
@@ -190,7 +190,7 @@ func checkReadable(p *replica.Partition, batch record.Batch) error {
 	if err := p.Leads(replica.NoEpoch); err != nil {
 		return err
 	}
-	if len(batch) > int(p.Log().Config().MaxMessageBytes) {
+	if len(batch) > p.MaxMessageBytes() {
 		return protocol.MessageTooLarge
 	}
 	return batch.CheckCRC()
@@ -216,7 +216,7 @@ func (c *WriteCheck) measure(topic string) (u quota.Usage) {
 		if err != nil {
 			continue
 		}
-		overhead, delays := p.Log().Overhead(), p.Log().Delay().Target != ""
+		overhead, delays := p.Overhead(), p.Delay().Target != ""
 		switch {
 		case p.Leader() == c.NodeID:
 			u.Led, u.Bytes, u.Overhead = u.Led+1, u.Bytes+c.size(p)+overhead, u.Overhead+overhead
@@ -224,17 +224,17 @@ func (c *WriteCheck) measure(topic string) (u quota.Usage) {
 				u.Pending = u.Bytes
 			}
 		case !delays: // only the leader knows what is pending
-			u.Followed += p.Log().Size() + overhead
+			u.Followed += p.Size() + overhead
 		}
 	}
 	return u
 }
 
 func (c *WriteCheck) size(p *replica.Partition) int64 {
-	if p.Log().Delay().Target != "" {
+	if p.Delay().Target != "" {
 		return c.DelayedBytes(p)
 	}
-	return p.Log().Size()
+	return p.Size()
 }
 
 // Wrote takes the storage.Appended.Surplus of a write that Check has allowed. The next measurement

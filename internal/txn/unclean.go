@@ -99,7 +99,7 @@ func (c *Coordinator) askAbout(ctx context.Context, leaders []replica.Leadership
 		questions, tp := []question{{leader: l}}, l.Partition.TopicPartition()
 		suspects = append(suspects, suspect{topicPartition{tp.Topic, tp.Partition}, anyProducer, l.Epoch})
 		if l.Partition.Inherits() {
-			for _, open := range l.Partition.Log().OpenTransactions() {
+			for _, open := range l.Partition.OpenTransactions() {
 				questions, suspects = append(questions, question{leader: l, open: &open}), append(suspects, suspectOf(l.Partition, l.Epoch, open))
 			}
 		}
