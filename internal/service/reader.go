@@ -78,7 +78,7 @@ type chunk struct {
 
 // deliver advances r, and tells whether to go on.
 func (c *chunk) deliver(r *Range, yield func(record.Batch, error) bool) bool {
-	aborts := replica.NewAborts(c.aborted)
+	aborts := NewAborts(c.aborted)
 	for rest, first := c.batches, true; len(rest) > 0; first = false {
 		b, after, err := record.Next(rest)
 		if errors.Is(err, record.ErrTruncated) && !first {

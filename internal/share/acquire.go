@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/record"
 	"ottla/internal/replica"
+	"ottla/internal/service"
 	"ottla/internal/share/inflight"
 	"ottla/internal/storage"
 	"ottla/internal/vfs"
@@ -183,7 +184,7 @@ func appendRegion(regions []Region, r Region) []Region {
 // eachBatch calls visit for the record batches of a read, until visit returns false. It
 // archives aborted and empty batches instead, and the holes that compaction left.
 func eachBatch(w *inflight.Window, from int64, read *replica.Read, visit func(header record.Batch, stored Region) bool) error {
-	aborts := replica.NewAborts(read.Aborted)
+	aborts := service.NewAborts(read.Aborted)
 	pos := 0
 	for header, err := range headers(&read.Records) {
 		if err != nil {

@@ -1,4 +1,4 @@
-package replica
+package service
 
 import (
 	"cmp"
@@ -15,7 +15,7 @@ type Aborts struct {
 	open  map[int64]bool       // by producer id
 }
 
-// NewAborts returns the Aborts for the list in Read.Aborted. It sorts the list.
+// NewAborts returns the Aborts for the list in replica.Read.Aborted. It sorts the list.
 func NewAborts(txns []storage.AbortedTxn) Aborts {
 	if len(txns) == 0 {
 		return Aborts{}
