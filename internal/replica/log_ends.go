@@ -21,9 +21,9 @@ type leaderless struct {
 // noteLeaderless updates the list of the partitions that have no leader.
 func (m *Manager) noteLeaderless(p *Partition, now *metadata.Partition) {
 	k := key{p.tp.Topic, p.tp.Partition}
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	if now.Leader != metadata.NoLeader || len(now.Replicas) == 1 {
-		m.mu.Lock()
-		defer m.mu.Unlock()
 		delete(m.leaderless, k)
 		return
 	}
@@ -33,8 +33,6 @@ func (m *Manager) noteLeaderless(p *Partition, now *metadata.Partition) {
 		leaderEpoch: now.LeaderEpoch, complete: slices.Contains(now.ISR, p.node) || slices.Contains(now.ELR, p.node),
 		misplaced: dir != metadata.DirLost && (place == dirRenamed || place == dirGone),
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
 	was := m.leaderless[k]
 	is.complete = is.complete || was.complete && was.leaderEpoch == is.leaderEpoch
 	m.leaderless[k] = is

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -186,26 +187,22 @@ func (p *Partition) err() error {
 func (p *Partition) checkLeader(epoch int32) (*state, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err := p.checkLeading(epoch); err != nil {
-		return nil, err
-	}
-	if p.waitsForTier() {
-		return nil, errRecovering
-	}
-	return p.state, nil
+	return p.state, cmp.Or(p.checkLeading(epoch), p.checkServing())
 }
 
 // checkReplica is like checkLeader, for a request that a follower may answer too.
 func (p *Partition) checkReplica(epoch int32) (*state, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed != nil {
-		return nil, p.closed
-	}
+	return p.state, cmp.Or(p.closed, p.checkServing(), p.checkEpoch(epoch))
+}
+
+// checkServing refuses requests while a new leader compares its log with the bucket. Called with mu held.
+func (p *Partition) checkServing() error {
 	if p.waitsForTier() {
-		return nil, errRecovering
+		return errRecovering
 	}
-	return p.state, p.checkEpoch(epoch)
+	return nil
 }
 
 // checkLeading is Leads with mu held.

@@ -62,9 +62,7 @@ func (p *Partition) Behind() bool { return p.is(behind) }
 // Undecided tells whether this node leads in an epoch, and still refuses transactional producers
 // because Decided was not called.
 func (p *Partition) Undecided(leaderEpoch int32) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.role.is(undecided) && p.checkLeading(leaderEpoch) == nil
+	return p.is(undecided) && p.Leads(leaderEpoch) == nil
 }
 
 // Inherits tells whether an undecided leader had open transactions in its log at the election.
@@ -88,17 +86,10 @@ func (p *Partition) Decided(leaderEpoch int32) error {
 // TakesProducers returns nil if this node leads and accepts transactional producers. A new leader
 // refuses them during its recovery.
 func (p *Partition) TakesProducers() error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	switch err := p.checkLeading(NoEpoch); {
-	case err != nil:
+	if _, err := p.checkLeader(NoEpoch); err != nil || !p.is(rewinding|undecided) {
 		return err
-	case p.waitsForTier():
-		return errRecovering
-	case p.role.is(rewinding | undecided):
-		return errRewinding
 	}
-	return nil
+	return errRewinding
 }
 
 // Rewinding tells whether this node leads, and takes no records before EndRewind.

@@ -118,10 +118,9 @@ func (one *watch) report(wake bool) {
 		one.reported = true
 		w.changed = append(w.changed, one)
 	}
-	if !wake {
-		return
+	if wake {
+		xsync.Signal(w.C)
 	}
-	xsync.Signal(w.C)
 }
 
 // watch registers a watch. It returns true if the fetch should not wait: the
