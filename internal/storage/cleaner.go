@@ -42,7 +42,7 @@ import (
 // of a pass are garbage when it ends.
 //
 // The settings log.cleaner.* are read at the beginning of a pass, except
-// log.cleaner.io.max.bytes.per.second, which applies at once: see reconfigure.
+// log.cleaner.io.max.bytes.per.second, which applies within a moment: see reconfigure.
 type Cleaner struct {
 	manager  *Manager
 	throttle *iosched.Throttle

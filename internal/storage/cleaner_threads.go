@@ -64,7 +64,7 @@ func newCleaner(m *Manager) *Cleaner {
 
 // reconfigure applies new settings log.cleaner.*. A running pass keeps its buffers, so
 // until its end more memory than configured may be used; Kafka aborts the pass and starts
-// again. The rate changes at once.
+// again. The rate changes within a tenth of a second.
 func (c *Cleaner) reconfigure(o *config.Logs) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"math"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,7 +29,7 @@ func TestCleanerTakesSettings(t *testing.T) {
 	fill(1)
 	passes("a map of two keys", 3, 9)
 	c.m.Reconfigure(config.Logs{CleanerDedupeBufferSize: 1 << 20, CleanerIOBufferLoadFactor: 0.5, CleanerIOBufferSize: 64 << 10, CleanerThreads: 4, CleanerBackoff: time.Hour}, config.Producers{})
-	if now, _ := c.m.cleaner.currentSettings(); now != (cleanerSettings{keyBytes: 256 << 10, readBytes: 8 << 10, load: 0.5, backoff: time.Hour}) {
+	if now, _ := c.m.cleaner.currentSettings(); now != (cleanerSettings{keyBytes: 256 << 10, readBytes: 8 << 10, load: 0.5, backoff: time.Hour, rate: math.MaxInt64}) {
 		t.Errorf("in force is %+v", now)
 	}
 	fill(2)
@@ -42,7 +43,7 @@ func TestCleanerReconfigured(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &cleanTest{}
 		c.oneLog = newLogTest(t, func(o *Options) {
-			o.Default, o.manual = compactConfig(), false
+			o.Default, o.manual, o.Now = compactConfig(), false, time.Now // the throttle needs a clock that runs
 			o.Logs = config.Logs{CleanerEnable: true, CleanerThreads: 1, CleanerBackoff: 1000 * time.Hour}
 		})
 		c.clock = &clock{startMs}
@@ -88,6 +89,7 @@ func TestCleanerReconfigured(t *testing.T) {
 		}
 		logs.CleanerThreads, logs.CleanerIOMaxBytesPerSecond = 1, 1<<40
 		c.m.Reconfigure(logs, config.Producers{})
+		<-time.After(time.Second) // the thread ends its pause
 		compacted("without a limit", true)
 		if n := threads(); n != 1 {
 			t.Errorf("%d threads, not 1", n)
