@@ -34,6 +34,15 @@ func checkProducer(p *logfile.Producer, b record.Batch, origin record.Origin, ma
 	return nil
 }
 
+// checkFirstBatch refuses a batch that has overtaken the first one of its producer. Only a log that has never
+// had a record can tell: any other may have forgotten the producer.
+func (l *Log) checkFirstBatch(p *logfile.Producer, b record.Batch, origin record.Origin) error {
+	if p != nil || l.end > 0 || origin != record.Client || b.BaseSequence() <= 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: producer %d begins an empty partition with sequence %d, not 0", ErrOutOfOrderSequence, b.ProducerID(), b.BaseSequence())
+}
+
 func checkSequence(p *logfile.Producer, b record.Batch) error {
 	first := b.BaseSequence()
 	switch {

@@ -216,10 +216,21 @@ func TestUnknownProducer(t *testing.T) {
 	}
 }
 
+func TestSecondBatchCannotOvertakeInAnEmptyLog(t *testing.T) {
+	o := newLogTest(t, nil)
+	if _, err := o.from(9, 0, 2, 1); !errors.Is(err, ErrOutOfOrderSequence) {
+		t.Errorf("the second batch gets %v", err)
+	}
+	must(o.from(9, 0, 0, 2))(t)
+	must(o.from(9, 0, 2, 1))(t)
+	must(o.from(10, 0, 7, 1))(t) // the log may have forgotten this producer
+}
+
 // TestSequenceWraps: 2³¹−1 is followed by 0 (T3), inside a batch and between
 // batches.
 func TestSequenceWraps(t *testing.T) {
 	o := newLogTest(t, nil)
+	o.write(1, record.BuilderOptions{}) // an empty log would take only sequence 0
 	for _, c := range []struct {
 		seq int32
 		n   int
@@ -228,7 +239,7 @@ func TestSequenceWraps(t *testing.T) {
 			t.Fatal(c, err)
 		}
 	}
-	if a, err := o.from(9, 0, math.MaxInt32, 3); err != nil || !a.Duplicate || a.BaseOffset != 2 {
+	if a, err := o.from(9, 0, math.MaxInt32, 3); err != nil || !a.Duplicate || a.BaseOffset != 3 {
 		t.Fatal(a, err)
 	}
 	o.reopen()

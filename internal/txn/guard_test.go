@@ -33,8 +33,9 @@ func TestBetweenGuardAndAppend(t *testing.T) {
 		{"the transaction before ends (KAFKA-18575)", true, 0, marker(Producer{1, 5}, true), nil},
 		{"it is fenced (KAFKA-19690)", false, 0, marker(Producer{1, 6}, false), storage.ErrInvalidProducerEpoch},
 		{"another producer's transaction ends", false, 0, marker(Producer{2, 5}, false), nil},
-		{"an old client goes on after its state expired", false, 3, nothing, nil},
-		{"a new client begins in the middle", true, 3, nothing, storage.ErrOutOfOrderSequence},
+		{"an old client goes on after its state expired", false, 3, marker(Producer{2, 5}, false), nil},
+		{"a new client begins in the middle", true, 3, marker(Producer{2, 5}, false), storage.ErrOutOfOrderSequence},
+		{"an old client begins an empty log in the middle", false, 3, nothing, storage.ErrOutOfOrderSequence},
 		{"an earlier batch is not verified (KAFKA-14920)", false, 3, func(log *storage.Log) error {
 			log.Guard(record.ProducerInfo{ID: 1, Epoch: 5}, false)
 			return nil
