@@ -208,9 +208,12 @@ func (m *Manager) openDir(path string) (*dir, error) {
 	return d, nil
 }
 
+// DirMode closes a new log dir to other users. Its group stays, for volumes that a pod reaches by that.
+const DirMode fs.FileMode = 0o750
+
 // LockDir locks a log dir against other processes. It makes a missing dir durably.
 func LockDir(fsys vfs.FS, path string) (io.Closer, error) {
-	if err := makeDir(fsys, path); err != nil {
+	if err := makeDir(fsys, path, DirMode); err != nil {
 		return nil, err
 	}
 	lock, err := fsys.Lock(filepath.Join(path, logfile.LockFile))
@@ -221,17 +224,17 @@ func LockDir(fsys vfs.FS, path string) (io.Closer, error) {
 }
 
 // makeDir makes a dir and its missing parents durably.
-func makeDir(fsys vfs.FS, path string) error {
+func makeDir(fsys vfs.FS, path string, mode fs.FileMode) error {
 	if _, err := fsys.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	parent := filepath.Dir(path)
 	if parent != path {
-		if err := makeDir(fsys, parent); err != nil {
+		if err := makeDir(fsys, parent, 0o755); err != nil {
 			return err
 		}
 	}
-	if err := fsys.MkdirAll(path, 0o755); err != nil {
+	if err := fsys.MkdirAll(path, mode); err != nil {
 		return err
 	}
 	return fsys.SyncDir(parent)

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -64,6 +66,17 @@ func TestLogDir(t *testing.T) {
 	}
 	if _, err := o.m.Create(TopicPartition{Topic: "late"}, o.o.Default, [16]byte{}); !errors.Is(err, logfile.ErrClosed) {
 		t.Error(err)
+	}
+}
+
+func TestNewLogDirIsClosedToOthers(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has no modes")
+	}
+	path := filepath.Join(t.TempDir(), "new", "data")
+	defer must(LockDir(vfs.OS{}, path))(t).Close()
+	if mode := must(os.Stat(path))(t).Mode().Perm(); mode&0o007 != 0 {
+		t.Errorf("the mode is %o", mode)
 	}
 }
 

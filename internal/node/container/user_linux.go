@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"syscall"
@@ -13,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ottla/internal/config"
+	"ottla/internal/storage"
 )
 
 type user struct{ uid, gid int }
@@ -45,7 +47,8 @@ func checkWritable(dirs []string) error {
 
 func changeUser(cfg *config.Broker, dirs []string) error {
 	for _, dir := range dirs {
-		if err := os.MkdirAll(dir, 0o755); err != nil {
+		// The parents stay root's, so the node's user must be able to pass them.
+		if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o755), os.MkdirAll(dir, storage.DirMode)); err != nil {
 			return err
 		}
 	}
