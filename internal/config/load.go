@@ -89,6 +89,9 @@ func (l *layer) add(name, value, where string) {
 func Load(s Sources) (*Broker, error) {
 	static, warnings, fail := collect(s)
 	if fail == nil {
+		fail = checkPlaceholders(static)
+	}
+	if fail == nil {
 		fail = provide(static, &s)
 	}
 	if fail != nil {
@@ -111,7 +114,7 @@ func Load(s Sources) (*Broker, error) {
 	}
 	b.Security.JavaProperties = JavaProperties(s.Env)
 	b.Bucket.Variables = cloudVariables(s.Env)
-	b.Warnings = slices.Concat(warnings, v.unknown(), v.placeholders(), b.Warnings)
+	b.Warnings = slices.Concat(warnings, v.unknown(), b.Warnings)
 	b.ignored = b.misspelt()
 	return b, nil
 }

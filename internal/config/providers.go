@@ -141,12 +141,20 @@ func (v *values) checkLiteral(name string, changes map[string]string) *Error {
 	return nil
 }
 
-// placeholders warns of secrets that look like a placeholder, but are text in Kafka too.
-func (v *values) placeholders() (warnings []string) {
-	for _, name := range sortedNames(v.static) {
-		if _, rest, _ := strings.Cut(v.static[name].value, "${"); strings.Contains(rest, "}") && IsPassword(name) {
-			warnings = append(warnings, name+" has a ${…} that none of config.providers resolves, so that text is part of the secret")
+// checkPlaceholders refuses a secret with a ${…} that no provider will resolve. Everybody who has seen the
+// settings would know that secret. It must run before provide, whose results may be any text.
+func checkPlaceholders(static map[string]setting) *Error {
+	providers := commaList(static["config.providers"].value)
+	for _, name := range sortedNames(static) {
+		if !IsPassword(name) {
+			continue
+		}
+		for _, m := range regexp.MustCompile(`\$\{([^}:]*)(:?)[^}]*\}`).FindAllStringSubmatch(static[name].value, -1) {
+			if m[2] == "" || !slices.Contains(providers, m[1]) {
+				return &Error{Name: name, Where: static[name].where, Message: name + " has a ${…} that none of config.providers resolves, " +
+					"so that text would be the secret. Declare the provider. If the text is the secret, give it through a provider"}
+			}
 		}
 	}
-	return warnings
+	return nil
 }

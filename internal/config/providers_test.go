@@ -37,3 +37,16 @@ broker.rack=`
 		}
 	}
 }
+
+func TestPlaceholderIsNoSecret(t *testing.T) {
+	const providers = "config.providers=e\nconfig.providers.e.class=EnvVarConfigProvider\nssl.key.password="
+	for value, refused := range map[string]bool{
+		"${e:X}": false, "a$b{c}": false, "${": false,
+		"${env:X}": true, "${X}": true, "${e}": true, "${e:X}${f:X}": true,
+	} {
+		_, err := Load(Sources{File: providers + value, Env: []string{"X=${what a provider gives is text}"}})
+		if (err != nil) != refused || refused && (!strings.Contains(err.Error(), "config.providers") || strings.Contains(err.Error(), value)) {
+			t.Errorf("%s: %v", value, err)
+		}
+	}
+}
