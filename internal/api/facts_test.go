@@ -268,6 +268,20 @@ func TestEventsOfFencedProducer(t *testing.T) {
 	})
 }
 
+// A coordinator that wakes from a pause has not seen the epoch that its successor gave to the producer.
+func TestOutdatedCoordinatorFencesNobody(t *testing.T) {
+	withNode(t, nil, func(t *testing.T, x *fixture) {
+		p := x.initTransactions("id")
+		end := &kmsg.EndTxnRequest{TransactionalID: "id", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch + 1, Commit: true}
+		for outdated, want := range map[bool]protocol.Code{true: protocol.NotCoordinator, false: protocol.ProducerFenced} {
+			x.outdated.Store(outdated)
+			if got := protocol.Code(ask[*kmsg.EndTxnResponse](x, 3, end).ErrorCode); got != want {
+				t.Errorf("outdated %t: %v, want %v", outdated, got, want)
+			}
+		}
+	})
+}
+
 func TestEventOfTimedOutTransaction(t *testing.T) {
 	withNode(t, nil, func(t *testing.T, x *fixture) {
 		x.topic("a", 1)

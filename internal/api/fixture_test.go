@@ -54,6 +54,7 @@ type fixture struct {
 	epoch      int64 // of the broker
 	config     atomic.Pointer[config.Broker]
 	producer   atomic.Int64
+	outdated   atomic.Bool // what the coordinator of transactions is told
 	session    *Session
 	handling   atomic.Bool // a handler is using session
 	clientID   string
@@ -149,7 +150,7 @@ func (x *fixture) start(cfg *config.Broker) {
 	x.controller = controller.New(controller.Options{NodeID: cfg.NodeID, ClusterID: clusterID, Config: cfg, Rand: rand.New(rand.NewPCG(1, 2)), Elapsed: func() time.Duration { return time.Since(begin) }, Log: log})
 	x.h.Transactions = txn.NewCoordinator(txn.Options{
 		NodeID: cfg.NodeID, Replicas: replicas, Config: x.config.Load, Image: x.controller.Image,
-		WriteGroupMarker: x.h.Groups.WriteMarker, GroupTopic: group.Topic, MarkerCode: MarkerCode, Activity: x.h.Activity,
+		WriteGroupMarker: x.h.Groups.WriteMarker, GroupTopic: group.Topic, MarkerCode: MarkerCode, Activity: x.h.Activity, Outdated: x.outdated.Load,
 		ProducerID: func(ctx context.Context) (int64, error) { return x.h.ProducerID(ctx) },
 		Now:        time.Now, Elapsed: func() time.Duration { return time.Since(begin) }, Codecs: codecs, Log: log, Code: CoordinatorCode,
 	})

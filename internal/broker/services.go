@@ -115,7 +115,7 @@ func (n *Node) openRewind() service.Service {
 func (n *Node) openTransactions() service.Service {
 	n.transactions = txn.NewCoordinator(txn.Options{
 		NodeID: n.static.NodeID, Replicas: n.replicas, Config: n.config.Load, Image: n.controller.Image,
-		ProducerID: n.producerIDs.Next, RunsKafka: n.runsKafka,
+		ProducerID: n.producerIDs.Next, RunsKafka: n.runsKafka, Outdated: n.outdated,
 		Ask: n.brokers.Request, SendMarkers: n.markers.Request,
 		WriteGroupMarker: n.groups.WriteMarker, GroupTopic: group.Topic, MarkerCode: api.MarkerCode,
 		Code: api.LoggedCoordinatorCode(n.env.Log, txn.Topic), Activity: n.activity, Reserve: n.newReserve(acl.TransactionalID, acl.Write),

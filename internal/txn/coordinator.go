@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -37,6 +38,8 @@ type Options struct {
 	Ask, SendMarkers Send
 	// RunsKafka tells whether a broker runs Apache Kafka. It may be nil.
 	RunsKafka func(broker int32) bool
+	// Outdated tells whether another node may have become the coordinator unnoticed. It may be nil.
+	Outdated func() bool
 	// WriteGroupMarker starts the write of a marker to a partition of GroupTopic, which only the
 	// group coordinator writes. wait returns when it is committed.
 	WriteGroupMarker func(ctx context.Context, partition int32, end *coordinator.Transaction) (wait func() error)
@@ -218,8 +221,15 @@ func (c *Coordinator) ask(ctx context.Context, id string, step coordinator.Step[
 	if err != nil {
 		return &result{code: c.options.Code(err)}
 	}
+	if slices.Contains(fatalCodes, answer.(*result).code) && c.options.Outdated != nil && c.options.Outdated() {
+		return &result{code: protocol.NotCoordinator}
+	}
 	return answer.(*result)
 }
+
+// fatalCodes end a producer. An answer without a write proves nothing about the leadership, so a coordinator
+// that may have been replaced must not give them.
+var fatalCodes = []protocol.Code{protocol.InvalidTxnState, protocol.ProducerFenced, protocol.InvalidProducerIDMapping}
 
 func (c *Coordinator) begin(ctx context.Context, id string, step coordinator.Step[*Machine]) *coordinator.Call[*Machine] {
 	if !validID(id) {

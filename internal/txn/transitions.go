@@ -221,6 +221,8 @@ func (s *state) mayBeTorn(img *metadata.Image, proven bool) bool {
 // repeat answers an EndTxn for a transaction that is decided.
 func (r *End) repeat(at coordinator.Moment, t *transaction) decision {
 	switch {
+	case r.V2 && r.Commit && !t.commits(): // a timeout has aborted it, and clients take the other code for their own bug
+		return decision{code: protocol.ProducerFenced}
 	case r.Commit != t.commits():
 		return decision{code: protocol.InvalidTxnState}
 	case t.successor().Epoch <= lastEpoch:

@@ -112,6 +112,7 @@ var mutantEdits = []edit{
 	},
 	{file: "txn/transitions.go", find: `s.bump(r.fresh)`, with: `if !mutant.Is("txn/end-keeps-epoch") { @ }`},
 	{file: "txn/transitions.go", find: `case r.Commit != t.commits()`, with: `@ && !mutant.Is("txn/commit-after-timeout")`},
+	{file: "txn/transitions.go", find: `case r.V2 && r.Commit && !t.commits()`, with: `@ && !mutant.Is("txn/commit-after-timeout")`},
 	{file: "txn/transitions.go", find: `next.bump(fresh)`, with: `if !mutant.Is("txn/fence-keeps-epoch") { @ }`},
 
 	// The write buffer, and the visits that empty it.
