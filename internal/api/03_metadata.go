@@ -57,7 +57,7 @@ func (h *Handler) metadata(ctx context.Context, r *Request, req *kmsg.MetadataRe
 		create := (req.AllowAutoTopicCreation || r.Header.Version < 4) && h.Config().Topics.AutoCreate
 		denied = h.deniedTopics(r, req, create)
 		if create {
-			view.refused = h.autoCreate(ctx, r, req.Topics)
+			h.autoCreate(ctx, r, req.Topics)
 			view.img = h.Controller.Image()
 		}
 		resp.Topics = view.topics(req.Topics, r.Header.Version)
@@ -173,9 +173,7 @@ func failMetadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse, err er
 // autoCreate creates missing requested topics with the broker's defaults. After a
 // failure the response reports an unknown topic or an invalid name. Clients
 // cannot auto-create internal topics.
-//
-// It returns the topics that have a policy and were refused. Those get POLICY_VIOLATION, because waiting would not help.
-func (h *Handler) autoCreate(ctx context.Context, r *Request, topics []kmsg.MetadataRequestTopic) (refused map[string]bool) {
+func (h *Handler) autoCreate(ctx context.Context, r *Request, topics []kmsg.MetadataRequestTopic) {
 	img := h.Controller.Image()
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Version = 7
@@ -196,21 +194,16 @@ func (h *Handler) autoCreate(ctx context.Context, r *Request, topics []kmsg.Meta
 		create.Topics = append(create.Topics, topic)
 	}
 	if len(create.Topics) == 0 {
-		return nil
+		return
 	}
 	created := h.CreateTopicsFor(ctx, r.caller(), create)
 	h.recordCreated(r, facts.TopicAutoCreated, created)
-	refused = map[string]bool{}
 	for _, t := range created.Topics {
-		if protocol.Code(t.ErrorCode) != protocol.PolicyViolation {
-			continue
-		}
-		if len(refused) == 0 { // the response has no field for the reason
+		if protocol.Code(t.ErrorCode) == protocol.PolicyViolation { // clients expect no such code in the response
 			h.Log.Warn("a topic is not created automatically", "topic", t.Topic, "reason", deref(t.ErrorMessage))
+			return
 		}
-		refused[t.Topic] = controller.Policies(img).KeyFor(t.Topic) != ""
 	}
-	return refused
 }
 
 // clusterView is the cluster as a client of one listener sees it.
@@ -218,8 +211,6 @@ type clusterView struct {
 	img      *metadata.Image
 	listener string
 	meter    *meter.Meter
-	// refused has the topics that a policy keeps from being created.
-	refused map[string]bool
 }
 
 // charge charges the meter for a response topic before it is built.
@@ -302,8 +293,6 @@ func (v clusterView) topics(asked []kmsg.MetadataRequestTopic, version int16) []
 			found = append(found, v.topic(topic, version))
 		case byID:
 			unknown = append(unknown, newMetadataTopic(nil, t.TopicID, protocol.UnknownTopicID))
-		case v.refused[*t.Topic]:
-			missing = append(missing, newMetadataTopic(t.Topic, t.TopicID, protocol.PolicyViolation))
 		default:
 			missing = append(missing, newMetadataTopic(t.Topic, t.TopicID, missingTopic(*t.Topic)))
 		}

@@ -46,7 +46,10 @@ func (c *Coordinator) SyncGroup(ctx context.Context, req *kmsg.SyncGroupRequest)
 		return m.SyncGroup(at, to, req)
 	})
 	if err != nil {
-		return fail(c.options.Code(err))
+		resp = fail(c.options.Code(err))
+	}
+	if protocol.Code(resp.ErrorCode) == protocol.CoordinatorLoadInProgress { // Java's consumer would throw an exception
+		return fail(protocol.RebalanceInProgress)
 	}
 	return resp
 }

@@ -240,7 +240,7 @@ func TestNobodyAnswers(t *testing.T) {
 		s.commit(s.node.Partition(offsetsID, 1, 1))
 		synctest.Wait()
 		// A heartbeat that finds the coordinator loading is no reason to join again.
-		s.wantAll("while it loads", protocol.CoordinatorLoadInProgress, map[string]protocol.Code{"Heartbeat": protocol.None})
+		s.wantAll("while it loads", protocol.CoordinatorLoadInProgress, map[string]protocol.Code{"Heartbeat": protocol.None, "SyncGroup": protocol.RebalanceInProgress})
 		close(gate)
 		synctest.Wait()
 		if got := s.offsets("a", true); got != "#1-0=1" {

@@ -50,7 +50,7 @@ policies:
 
 	meta, err := (&kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("typo")}}}).RequestWith(t.Context(), r.Client)
 	r.check(err)
-	if meta.Topics[0].ErrorCode != kerr.PolicyViolation.Code {
+	if meta.Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
 		t.Errorf("an automatic creation gets %v", kerr.ErrorForCode(meta.Topics[0].ErrorCode))
 	}
 
