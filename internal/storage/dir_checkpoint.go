@@ -88,11 +88,11 @@ func (d *dir) writeRecent() error {
 	}
 	defer d.writing.Unlock()
 	logs, points := d.subset(changedLogs), d.pointsLine()
-	if d.recentThere && sameLines(d.recent, checkpointLines(logs, flushedOffset, points)) {
+	if d.recent != nil && sameLines(d.recent, checkpointLines(logs, flushedOffset, points)) {
 		return nil
 	}
 	lines, offsets := collectLines(checkpointLines(logs, flushedOffset, points))
-	d.recent, d.recentThere = offsets, true
+	d.recent = offsets
 	name := filepath.Join(d.path, logfile.RecentFlushedFile)
 	if err := writeFile(d.env.fs, name+vfs.TempSuffix, logfile.EncodeOffsetsWithSum(lines)); err != nil {
 		return d.writeFailed(err)
@@ -107,7 +107,7 @@ func (d *dir) writeRecent() error {
 func (d *dir) dropRecent() error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
-	if !d.recentThere {
+	if d.recent == nil {
 		return nil
 	}
 	if err := vfs.IgnoreNotExist(d.env.fs.Remove(filepath.Join(d.path, logfile.RecentFlushedFile))); err != nil {
@@ -116,7 +116,7 @@ func (d *dir) dropRecent() error {
 	if err := d.env.fs.SyncDir(d.path); err != nil {
 		return d.fail(err)
 	}
-	d.recent, d.recentThere = nil, false
+	d.recent = nil
 	return nil
 }
 
@@ -169,7 +169,6 @@ func (d *dir) readFlushed() error {
 		}
 		removed = true
 	}
-	d.recentThere = d.recent != nil
 	if removed || !d.clean {
 		return d.env.fs.SyncDir(d.path)
 	}

@@ -88,10 +88,8 @@ type dir struct {
 	lowering xsync.Mutex
 	// writing is held while a checkpoint file is written. It guards the next four fields.
 	writing xsync.Mutex
-	// recent is the content of .ottla_flushed.recent.
+	// recent is the content of .ottla_flushed.recent, or nil if that file does not exist.
 	recent map[logfile.PartitionKey]int64
-	// recentThere is true if that file may exist.
-	recentThere bool
 	// arriving has the copies that are about to become logs of this dir.
 	arriving  []*Future
 	inventory inventory

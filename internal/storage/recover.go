@@ -84,17 +84,14 @@ type recovery struct {
 	firstScanned int64 // first offset of the scan
 	cut          bool  // the end of the log was removed
 	rebuilt      bool  // indexes were wrong and were rebuilt
-	compacted    bool  // a batch shows traces of compaction
 	bound        int64 // invalid bytes below it are damage, and above it a torn tail
 	known        int64 // the log is known to have reached this offset
 	unflushedPos int64 // position of the first batch in the scanned segment that may not be synced
 	seal         bool  // the last segment must not be appended to
 	// wrongEpochs is true if epochsOnFile come from the inventory.
 	wrongEpochs bool
-	// earlierEpoch is true if a batch has a lower leader epoch than the inventory says.
-	earlierEpoch bool
-	// nameless is true if the topic id comes from the inventory.
-	nameless bool
+	// found collects the input of the verdict.
+	found logfile.Found
 	// journaled has the log's batches in the journal.
 	journaled []logfile.JournalBatch
 	// lacking has those among them that must be replayed.
@@ -103,7 +100,7 @@ type recovery struct {
 
 // load opens the existing folder of the log. nameless is true if the folder has lost its topic id.
 func (l *Log) load(x logfile.Expected, nameless bool) error {
-	r := recovery{log: l, expected: x, point: x.Point, nameless: nameless}
+	r := recovery{log: l, expected: x, point: x.Point, found: logfile.Found{Nameless: nameless}}
 	if x.Clean {
 		r.point = afterCleanStop
 	}
@@ -432,7 +429,7 @@ func (r *recovery) follows(s, before *segment) (bool, error) {
 	switch {
 	case s.base == l.end:
 		return true, nil
-	case s.base > l.end && (s.base <= max(r.start, l.cleaned) || r.compacted || l.config.Load().Compact || s.base <= r.point && !l.keepsDamage()):
+	case s.base > l.end && (s.base <= max(r.start, l.cleaned) || l.compacted || l.config.Load().Compact || s.base <= r.point && !l.keepsDamage()):
 		return true, nil
 	case !l.keepsDamage() && s.base < min(l.end, r.point):
 		return false, l.corruptAt(s, s.base, 0, fmt.Sprintf("the segment before it reaches to offset %d", l.end))
@@ -539,7 +536,7 @@ func (r *recovery) walk(s *segment, scan *logfile.Scanner) error {
 // noteBatch updates the state like an append after its write.
 func (r *recovery) noteBatch(s *segment, scan *logfile.Scanner) error {
 	l, b := r.log, scan.Header
-	r.compacted = r.compacted || b.Count() <= b.LastOffsetDelta()
+	r.log.compacted = r.log.compacted || b.Count() <= b.LastOffsetDelta()
 	r.epoch = b.LeaderEpoch()
 	r.noteEpoch(b)
 	l.epochs.AssignNewer(r.epoch, b.BaseOffset())

@@ -41,7 +41,6 @@ func (r *recovery) finish() error {
 	l.flushState.flushed = min(r.point, l.end)
 	l.point, l.flushState.synced = l.flushState.flushed, l.flushState.flushed
 	l.forgetDamage(l.localStart(), math.MaxInt64)
-	l.compacted = r.compacted
 	if r.point != afterCleanStop || r.folder.Changed {
 		// The previous process may have ended before it made the created, renamed
 		// and removed names of the folder durable.

@@ -153,7 +153,7 @@ func (r *recovery) compareStart() bool {
 func (r *recovery) noteEpoch(b record.Batch) {
 	if e := r.expected.Entry; e != nil && b.BaseOffset() < e.End && b.BaseOffset() >= e.Start && b.LeaderEpoch() > logfile.NoEpoch {
 		recorded := logfile.EpochCache{Entries: e.Epochs}
-		r.earlierEpoch = r.earlierEpoch || b.LeaderEpoch() < recorded.At(b.BaseOffset())
+		r.found.EarlierEpoch = r.found.EarlierEpoch || b.LeaderEpoch() < recorded.At(b.BaseOffset())
 	}
 }
 

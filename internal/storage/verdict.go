@@ -66,9 +66,8 @@ func (r *recovery) judge() error {
 	if err := r.readDoubts(); err != nil {
 		return err
 	}
-	found := logfile.Found{
-		Folder: r.folder, Start: l.start, Intact: l.end, End: l.end, Holes: len(l.damage) > 0, EarlierEpoch: r.earlierEpoch, Nameless: r.nameless,
-	}
+	found := r.found
+	found.Folder, found.Start, found.Intact, found.End, found.Holes = r.folder, l.start, l.end, l.end, len(l.damage) > 0
 	var last Damage
 	for _, d := range slices.Backward(l.damage) {
 		if d.To >= found.Intact && d.From < found.Intact {
