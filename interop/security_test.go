@@ -58,6 +58,7 @@ func startSecured(t *testing.T, set ...string) *securedNode {
 		"ssl.keystore.location=" + s.file(t, "node.pem", s.ca.KeyStore("node", 99, "127.0.0.1")), "ssl.client.auth=required",
 		"ssl.truststore.location=" + s.file(t, "trust.pem", s.ca.TrustStore(), string(javaCertificate)), `ssl.principal.mapping.rules=RULE:.*DC=com/alice/,RULE:CN=(.*)/$1/`,
 		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url=" + provider.URL,
+		"sasl.oauthbearer.allow.unverified.issuer=true",
 		"sasl.oauthbearer.expected.audience=kafka",
 		"listener.name.sasl_ssl.plain." + jaasOf + "plain.PlainLoginModule required user_alice=hush-alice;",
 		"ottla.bootstrap.scram=SCRAM-SHA-256=[name=alice,password=hush-alice],SCRAM-SHA-512=[name=alice,password=hush-alice],SCRAM-SHA-256=[name=auditor,password=hush-auditor]",

@@ -507,6 +507,7 @@ func TestUnsafeSettings(t *testing.T) {
 			"ottla.config.encryption.keys=hush":                         "a key needs 32 characters",
 			"sasl.jaas.config=hush":                                     "write listener.name.sasl_ssl.",
 			"sasl.oauthbearer.jwks.endpoint.url=":                       "unsigned tokens",
+			"sasl.oauthbearer.expected.issuer=":                         "allow.unverified.issuer",
 			"ottla.oauthbearer.allow.http=false":                        "use https",
 			"ottla.bootstrap.scram=SCRAM-SHA-256=[password=hush]":       "name is missing",
 		} {

@@ -132,6 +132,7 @@ func TestDoctorAndTime(t *testing.T) {
 		node := ottlatest.Start(t, ottlatest.With(map[string]string{
 			"listeners": "SASL_SSL://127.0.0.1:0", "ssl.keystore.key": ca.KeyStore("node", c.days, "127.0.0.1"),
 			"sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.expected.audience": "kafka", "sasl.oauthbearer.jwks.endpoint.url": provider.URL,
+			"sasl.oauthbearer.allow.unverified.issuer": "true",
 		}))
 		files := map[string]string{"ca": ca.TrustStore(), "token": idp.Token("alice", c.claims)}
 		code, out, errs := run(t, Streams{ReadFile: func(name string) ([]byte, error) { return []byte(files[name]), nil }}, "doctor", "-b", node.Addr(),

@@ -3,7 +3,6 @@ package rest_test
 import (
 	"encoding/base64"
 	"net/http/httptest"
-	"strings"
 	"testing"
 	"time"
 
@@ -24,6 +23,7 @@ func withProvider(t *testing.T) (*securitytest.Provider, map[string]string) {
 		"sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER", "sasl.mechanism.inter.broker.protocol": "PLAIN",
 		"listener.name.plaintext.plain.sasl.jaas.config": "PlainLoginModule required username=root password=p user_root=p;",
 		"sasl.oauthbearer.jwks.endpoint.url":             keys.URL, "sasl.oauthbearer.expected.audience": "kafka", "ottla.oauthbearer.allow.http": "true",
+		"sasl.oauthbearer.allow.unverified.issuer": "true",
 	}
 }
 

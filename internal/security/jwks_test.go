@@ -39,6 +39,7 @@ func newProvided(t *testing.T) *provided {
 	p.trust = encodePEM("CERTIFICATE", provider.Certificate().Raw)
 	cfg, err := config.Load(config.Sources{Set: []string{
 		"listeners=SASL_PLAINTEXT://:1", "sasl.enabled.mechanisms=OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url=" + provider.URL,
+		"sasl.oauthbearer.allow.unverified.issuer=true",
 		"listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config=OAuthBearerLoginModule required ssl.truststore.location=trust;",
 	}})
 	if err == nil {

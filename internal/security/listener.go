@@ -192,9 +192,6 @@ func (l *Listener) warn() {
 	for _, err := range s.trust.skipped {
 		env.Log.Warn("a certificate of the trust store is skipped", "listener", l.Name(), "error", err)
 	}
-	if v := s.bearer; v != nil && v.issuer == "" && !v.anyIssuer {
-		env.Log.Warn("tokens of any issuer that uses the provider's keys are accepted: set sasl.oauthbearer.expected.issuer", "listener", l.Name())
-	}
 }
 
 func (l *Listener) reload(cfg *config.Broker) {

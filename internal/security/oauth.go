@@ -21,7 +21,6 @@ type verifier struct {
 	issuer      string
 	audiences   []string
 	anyAudience bool   // counts only without audiences
-	anyIssuer   bool   // no issuer is meant, so it is no cause for a warning
 	subject     string // name of the claim
 	node        *Node
 	skew        time.Duration
@@ -43,6 +42,10 @@ func (l *Listener) newVerifier(s Settings, options map[string]string, read readF
 	if err != nil {
 		return nil, err
 	}
+	if s("sasl.oauthbearer.expected.issuer") == "" && !s.enabled("sasl.oauthbearer.allow.unverified.issuer") {
+		return nil, errors.New("OAUTHBEARER needs sasl.oauthbearer.expected.issuer, because a provider may sign for other tenants with the same keys. " +
+			"To accept every issuer, set sasl.oauthbearer.allow.unverified.issuer=true")
+	}
 	keys := &keySet{source: source, turn: make(chan struct{}, 1)}
 	if old := l.state.Load(); old != nil && old.bearer != nil { // the URL cannot be altered
 		keys.keys.Store(old.bearer.keys.keys.Load())
@@ -57,8 +60,7 @@ func (l *Listener) newVerifier(s Settings, options map[string]string, read readF
 	}
 	return &verifier{
 		keys: keys, refresh: refresh, anyAudience: s.enabled("ottla.oauthbearer.allow.any.audience") || s.enabled("sasl.oauthbearer.allow.unverified.audience"),
-		anyIssuer: s.enabled("sasl.oauthbearer.allow.unverified.issuer"),
-		issuer:    s("sasl.oauthbearer.expected.issuer"), audiences: s.list("sasl.oauthbearer.expected.audience"),
+		issuer: s("sasl.oauthbearer.expected.issuer"), audiences: s.list("sasl.oauthbearer.expected.audience"),
 		subject: s("sasl.oauthbearer.sub.claim.name"), skew: s.duration("sasl.oauthbearer.clock.skew.seconds", time.Second), now: l.node.env.Now,
 		node: l.node,
 	}, nil

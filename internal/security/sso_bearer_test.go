@@ -35,7 +35,8 @@ func (c tokenCase) prepare(t *testing.T) (_ *security.Node, _ *securitytest.Open
 	set := map[string]string{
 		config.SSOIssuer: server.URL, config.GroupsClaim: "groups", "listeners": "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": security.OAuthBearer,
 		"sasl.oauthbearer.jwks.endpoint.url": server.URL + "/keys", "sasl.oauthbearer.expected.audience": "kafka,cli,console",
-		config.SSOUserinfoSame: "true",
+		"sasl.oauthbearer.allow.unverified.issuer": "true",
+		config.SSOUserinfoSame:                     "true",
 	}
 	for setting := range strings.FieldsSeq(c.set) {
 		key, value, _ := strings.Cut(setting, "=")

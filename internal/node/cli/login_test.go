@@ -93,7 +93,8 @@ func TestLoginIsTriedAtTheCluster(t *testing.T) {
 	connect := func(audience string) func(line string, patterns ...string) {
 		s := startSite(t, map[string]string{
 			"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url": provider.URL + "/keys",
-			"sasl.oauthbearer.expected.audience": audience, "ottla.sso.issuer": provider.URL, "ottla.sso.client.id": "cli",
+			"sasl.oauthbearer.allow.unverified.issuer": "true",
+			"sasl.oauthbearer.expected.audience":       audience, "ottla.sso.issuer": provider.URL, "ottla.sso.client.id": "cli",
 			"ottla.sso.userinfo.same.for.all.clients": "true",
 			"ottla.oauthbearer.groups.claim.name":     "groups", "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		})

@@ -38,6 +38,7 @@ func securedCluster(t *testing.T, keysURL string) (b *browser, root *kgo.Client)
 		"ssl.keystore.key": keys, "ssl.keystore.certificate.chain": keys, "ssl.truststore.certificates": ca.TrustStore(), "ottla.http.tls": "true",
 		"sasl.enabled.mechanisms": "SCRAM-SHA-256,OAUTHBEARER", "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-256",
 		"sasl.oauthbearer.jwks.endpoint.url": keysURL, "sasl.oauthbearer.expected.audience": "kafka", "ottla.bootstrap.scram": "SCRAM-SHA-256=[name=root,password=p]",
+		"sasl.oauthbearer.allow.unverified.issuer":              "true",
 		"listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config": "ScramLoginModule required username=root password=p;",
 		"authorizer.class.name":                                 "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:root;User:CN=node",
 	}

@@ -35,6 +35,7 @@ func openWithSSO(t *testing.T, set map[string]string) (*browser, *securitytest.O
 	all := map[string]string{
 		config.SSOIssuer: server.URL, config.SSOClientID: "console", config.SSOConsoleURL: "https://console.test", config.SSOCookieKeys: strings.Repeat("k", 32),
 		"sasl.oauthbearer.jwks.endpoint.url": keys.URL, "sasl.oauthbearer.expected.audience": "kafka",
+		"sasl.oauthbearer.allow.unverified.issuer": "true",
 	}
 	maps.Copy(all, set)
 	b := openConsole(t, all)
