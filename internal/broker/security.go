@@ -134,6 +134,7 @@ func (n *Node) followSecurity(delta *metadata.Delta) {
 	img := n.controller.Image()
 	if n.security.SetClusterUsesGroups(controller.UsesGroups(img, n.static)) || delta.Security {
 		n.security.Publish(img)
+		n.server.CloseRevoked()
 	}
 	if slices.ContainsFunc(delta.Configs, func(r metadata.ConfigResource) bool { return r.Type == metadata.ResourceBroker }) {
 		n.reloadSecurity(img)

@@ -307,6 +307,39 @@ func TestNewAuthority(t *testing.T) {
 	}, "controller.quorum.voters=1@n1:9093,2@n2:9093")
 }
 
+func TestDeletedUserIsOut(t *testing.T) {
+	t.Parallel()
+	withSecurity(t, func(t *testing.T, s *secured) {
+		s.start(1)
+		admin, byFile := s.login(1, "admin"), s.login(1, "alice")
+		alice := s.open("n1:9095", byPassword("SCRAM-SHA-256", "alice", "hush-alice")...)
+		newJob := func() (*client, []byte) {
+			token := ask[*kmsg.CreateDelegationTokenResponse](alice, 3, &kmsg.CreateDelegationTokenRequest{MaxLifetimeMillis: -1})
+			password := byPassword("SCRAM-SHA-512", token.TokenID, base64.StdEncoding.EncodeToString(token.HMAC))
+			return s.open("n1:9095", append(password, "sasl.jaas.config=ScramLoginModule required tokenauth=true;")...), token.HMAC
+		}
+		first, secret := newJob()
+		second, _ := newJob()
+		expect := func(what, want string) {
+			t.Helper()
+			synctest.Wait()
+			s.expect(what, fmt.Sprintf("%q", []string{first.who(), second.who(), alice.who(), byFile.who()}), want)
+		}
+		alter := func(req *kmsg.AlterUserSCRAMCredentialsRequest) {
+			wantCode(t, "the change", ask[*kmsg.AlterUserSCRAMCredentialsResponse](admin, 0, req).Results[0].ErrorCode, protocol.None)
+		}
+
+		alter(&kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+			{Name: "alice", Mechanism: 1, Iterations: 4096, Salt: []byte("salt"), SaltedPassword: make([]byte, 32)},
+		}})
+		expect("after a new password", `["alice" "alice" "alice" "alice"]`)
+		ask[*kmsg.ExpireDelegationTokenResponse](alice, 2, &kmsg.ExpireDelegationTokenRequest{HMAC: secret, ExpiryPeriodMillis: -1})
+		expect("after the end of a token", `["" "alice" "alice" "alice"]`)
+		alter(&kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "alice", Mechanism: 1}}})
+		expect("after the deletion", `["" "" "" "alice"]`)
+	})
+}
+
 func TestDelegationTokens(t *testing.T) {
 	t.Parallel()
 	withSecurity(t, func(t *testing.T, s *secured) {

@@ -46,8 +46,12 @@ No flag takes the password itself, because other users of a machine can see comm
 				return err
 			}
 			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
+				connected := client.CountConnected(ctx, cl, args[0]) // before, because the command may be logged in as that user
 				if err := client.SetPassword(ctx, cl, args[0], password, iterations); err != nil {
 					return err
+				}
+				if connected > 0 {
+					a.Notef("ottla: clients that are connected as this user: %d. They stay connected, but need the new password for their next login.", connected)
 				}
 				a.noteNoEffect(client.UserNotes(args[0])...)
 				result, text := map[string]string{"name": args[0]}, "set the password of "+args[0]
@@ -110,7 +114,7 @@ func (a *App) userDelete(l *link) *cobra.Command {
 	return &cobra.Command{
 		Use:     "delete NAME",
 		Aliases: []string{"rm"},
-		Short:   "Delete the passwords of a user; its ACLs, tokens and open connections stay",
+		Short:   "Delete the passwords and tokens of a user, and close its connections",
 		Args:    usageArgs(cobra.ExactArgs(1)),
 		Example: example("ottla user delete alice"),
 		RunE: func(cmd *cobra.Command, args []string) error {

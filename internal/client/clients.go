@@ -35,6 +35,17 @@ func ListClients(ctx context.Context, cl *kgo.Client) (Clients, error) {
 	return all, nil
 }
 
+// CountConnected counts the applications that are connected as a user, as far as the caller can see them.
+func CountConnected(ctx context.Context, cl *kgo.Client, user string) (n int) {
+	all, _ := ListClients(ctx, cl) // Kafka cannot tell, and that must not stop a change
+	for _, c := range all.Clients {
+		if c.User == "User:"+user && c.Connections > 0 && !diagnosis.IsTool(c.Client) {
+			n++
+		}
+	}
+	return n
+}
+
 // withoutOnlookers drops the commands and consoles that have only glanced at a topic, as a diagnosis itself does.
 func withoutOnlookers(readers []facts.TopicClient) []facts.TopicClient {
 	return slices.DeleteFunc(slices.Clone(readers), func(c facts.TopicClient) bool { return diagnosis.IsTool(c.Client) })

@@ -98,7 +98,7 @@ func (c *call) writePassword(exists bool) error {
 const setUser = "user set --password-file=FILE"
 
 func (c *call) deleteUser() error {
-	c.warn("Afterwards no client can log in as %s. Its ACLs, tokens and open connections stay.", c.name)
+	c.warn("Afterwards no client can log in as %s. Its connections are closed and its tokens are deleted. Its ACLs stay.", c.name)
 	c.warnOfOwnUser("You lock yourself out: this is your own user, and your session ends.")
 	if c.mustConfirm() {
 		return nil

@@ -157,6 +157,21 @@ func (l *Listener) users() *users {
 	return l.state.Load().early
 }
 
+// Revoked tells whether the SCRAM credential or the delegation token of a login has been deleted since. The user
+// as which the nodes log in is an exception: without their connections, they could not create it again.
+func (l *Listener) Revoked(who *Identity) bool {
+	key, all, nodes := who.stored, l.users(), l.state.Load().nodes
+	switch {
+	case key == storedLogin{}:
+		return false
+	case who.ByToken:
+		return all.tokens[key].who == nil
+	case nodes != nil && key == storedLogin{nodes.mechanism, nodes.name}:
+		return false
+	}
+	return all.SCRAMCredential(key.id, int8(key.mechanism)) == nil
+}
+
 func wrongPassword(user string) error {
 	return fmt.Errorf("unknown user or wrong password: %.100q", user)
 }

@@ -75,6 +75,8 @@ type Identity struct {
 	ByToken bool
 	// Expires is the end of the credential; zero if it has none.
 	Expires time.Time
+	// stored names the SCRAM credential or the delegation token of the login. It is zero for other logins.
+	stored storedLogin
 }
 
 // At returns the user as the sender of requests from an address.

@@ -21,12 +21,13 @@ import (
 // after Publish. The zero value has none.
 type users struct {
 	metadata.Access
-	tokens map[tokenLogin]token
+	tokens map[storedLogin]token
 	// models are the first credential of each mechanism. Decoys look like them.
 	models [scram512 + 1]*Credential
 }
 
-type tokenLogin struct {
+// storedLogin is the key of a SCRAM credential or of a delegation token. id is the name of the user or the id of the token.
+type storedLogin struct {
 	mechanism SCRAM
 	id        string
 }
@@ -39,7 +40,7 @@ type token struct {
 // newUsers gives tokenGroups to the delegation tokens of users without a password.
 // Those may be in groups, and could otherwise escape a denial by a token.
 func newUsers(img *metadata.Image, tokenKey config.Secret, tokenGroups acl.Groups) *users {
-	u := &users{Access: img.Access, tokens: map[tokenLogin]token{}}
+	u := &users{Access: img.Access, tokens: map[storedLogin]token{}}
 	for c := range img.SCRAMCredentials() {
 		if m := SCRAM(c.Mechanism); m.Valid() && u.models[m] == nil {
 			u.models[m] = c
@@ -50,11 +51,12 @@ func newUsers(img *metadata.Image, tokenKey config.Secret, tokenGroups acl.Group
 	}
 	for t := range img.DelegationTokens() {
 		who := &Identity{Principal: t.Owner, ByToken: true, Expires: time.UnixMilli(min(t.ExpirationTimestamp, t.MaxTimestamp))}
+		who.stored = storedLogin{scram256, t.TokenID} // a token serves both mechanisms or none
 		if Passwords(img, strings.TrimPrefix(t.Owner, userType)) == 0 {
 			who.Groups = tokenGroups
 		}
 		for _, m := range []SCRAM{scram256, scram512} {
-			u.tokens[tokenLogin{m, t.TokenID}] = token{who, sync.OnceValue(func() *Credential {
+			u.tokens[storedLogin{m, t.TokenID}] = token{who, sync.OnceValue(func() *Credential {
 				return m.derive(t.TokenID, base64.StdEncoding.EncodeToString(TokenHMAC(tokenKey, t.TokenID)), []byte(randomText()), MinIterations)
 			})}
 		}
@@ -88,8 +90,8 @@ func TokenHMAC(key config.Secret, id string) []byte { return scram512.mac([]byte
 // find returns a credential and its owner, or a decoy and nil. Both cases do the
 // same work.
 func (u *users) find(m SCRAM, name string, byToken bool) (*Credential, *Identity) {
-	decoy, who := u.decoy(m, name), &Identity{Principal: userType + name}
-	if t, ok := u.tokens[tokenLogin{m, name}]; ok && byToken {
+	decoy, who := u.decoy(m, name), &Identity{Principal: userType + name, stored: storedLogin{m, strings.Clone(name)}}
+	if t, ok := u.tokens[storedLogin{m, name}]; ok && byToken {
 		return t.credential(), t.who
 	}
 	if c := u.SCRAMCredential(name, int8(m)); c != nil && !byToken {

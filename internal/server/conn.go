@@ -22,6 +22,7 @@ import (
 	"ottla/internal/logging"
 	"ottla/internal/meter"
 	"ottla/internal/protocol"
+	"ottla/internal/security"
 )
 
 // conn is one connection.
@@ -98,6 +99,8 @@ type conn struct {
 	charged                atomic.Int64 // budget taken by the response that is being written
 	state                  atomic.Int32
 
+	// identity is for Server.CloseRevoked. It is nil without a login by SASL.
+	identity atomic.Pointer[security.Identity]
 	// who is for Server.Clients. introduced counts its updates.
 	who        atomic.Pointer[Client]
 	introduced uint8

@@ -27,6 +27,7 @@ import (
 //  4. A session ends with its credential, or after connections.max.reauth.ms. A
 //     request after that closes the connection.
 //  5. SaslHandshake renews such a session, with the same mechanism and principal.
+//  6. The deletion of the credential closes the connection at once: see CloseRevoked.
 type login struct {
 	greeted   bool // ApiVersions was answered
 	mechanism string
@@ -140,6 +141,9 @@ func (c *conn) step(message []byte) (answer []byte, lifetime time.Duration, err 
 		return nil, 0, protocol.Errorf(protocol.SaslAuthenticationFailed, "Cannot change principals during re-authentication from %s: %s",
 			strings.Replace(c.principal, ":", ".", 1), strings.Replace(who.Principal, ":", ".", 1))
 	}
+	if c.identity.Store(who); c.listener.security.Revoked(who) { // during the exchange, when CloseRevoked could not know the user
+		return nil, 0, errRevoked
+	}
 	if err := c.countLogin(*who); err != nil {
 		l.failure = err
 		return nil, 0, errTooManyLogins
@@ -154,6 +158,19 @@ func (c *conn) step(message []byte) (answer []byte, lifetime time.Duration, err 
 	}
 	c.loggedIn(*who)
 	return answer, lifetime, nil
+}
+
+var errRevoked = errors.New("the password or the delegation token of the login has been deleted")
+
+// CloseRevoked closes the connections whose credential has been deleted. Call it after security.Node.Publish.
+func (s *Server) CloseRevoked() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		if who := c.identity.Load(); who != nil && c.listener.security.Revoked(who) {
+			c.kill(errRevoked)
+		}
+	}
 }
 
 // maxLifetime is the most that a client is told. Clients convert it to nanoseconds.
