@@ -17,7 +17,7 @@ func ValidHost(host string) bool { return host == Wildcard || Network(host).IsVa
 func Network(host string) netip.Prefix {
 	text, length, isNetwork := strings.Cut(host, "/")
 	if !isNetwork {
-		addr, _ := netip.ParseAddr(host)
+		addr, _ := netip.ParseAddr(plainAddress(host))
 		addr = canonical(addr)
 		return netip.PrefixFrom(addr, addr.BitLen())
 	}
@@ -29,7 +29,7 @@ func Network(host string) netip.Prefix {
 	return netip.PrefixFrom(addr, bits).Masked()
 }
 
-// plainAddress removes what Kafka allows in a network and package netip does not:
+// plainAddress removes what Kafka allows in an address and package netip does not:
 // brackets, and leading zeros. Otherwise such a denial would be ignored.
 func plainAddress(text string) string {
 	if strings.Contains(text, ":") {
