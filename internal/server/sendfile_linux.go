@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"fmt"
+	"io"
 
 	"golang.org/x/sys/unix"
 
@@ -39,11 +40,15 @@ func (c *conn) sendfile(source api.Source, fd uintptr, pos int64) error {
 		switch {
 		case err != nil:
 			return c.unwritten(err)
-		case failed != nil:
+		case errors.Is(failed, unix.EPIPE), errors.Is(failed, unix.ECONNRESET):
 			return c.unwritten(fmt.Errorf("sendfile: %w", failed))
-		case sent == 0:
-			_, _ = source.ReadAt(make([]byte, 1), int64(source.Len()-n)) // its failure tells the log that the file is short
-			return violation("records end %d bytes early", n)
+		case failed != nil, sent == 0:
+			// The file may be short or unreadable. Only a read that fails tells its log.
+			_, _ = io.Copy(io.Discard, io.NewSectionReader(source, int64(source.Len()-n), int64(min(n, sendfileStep))))
+			if failed == nil {
+				return violation("records end %d bytes early", n)
+			}
+			return c.unwritten(fmt.Errorf("sendfile: %w", failed))
 		}
 		c.touch()
 		n -= sent

@@ -188,6 +188,43 @@ func TestLargeRegionsGoBySendfile(t *testing.T) {
 	c.expect(1, string(content[1000:1000+staging]))
 }
 
+// watched is a region that reports its reads.
+type watched struct {
+	fileRegion
+	read chan struct{}
+}
+
+func (w *watched) ReadAt([]byte, int64) (int, error) {
+	close(w.read)
+	return 0, errors.New("unreadable")
+}
+
+// A log learns of a bad block only through ReadAt.
+func TestFailedSendfileReadsTheRegion(t *testing.T) {
+	writeOnly, err := vfs.OS{}.OpenFile(filepath.Join(t.TempDir(), "file"), os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer writeOnly.Close()
+	x, region := newTest(t), &watched{fileRegion{writeOnly, 0, staging}, make(chan struct{})}
+	x.onSockets()
+	x.echo = func(context.Context, *api.Request) (api.Reply, error) {
+		return api.Reply{Encode: func(dst []byte) (api.Payload, error) {
+			return api.Payload{Bytes: dst, Regions: []api.Region{{At: len(dst), Source: region}}}, nil
+		}}, nil
+	}
+	c := x.dial()
+	c.echo(1, "")
+	if _, _, err := c.tryRead(); err == nil {
+		t.Fatal("the response came whole")
+	}
+	select {
+	case <-region.read:
+	default:
+		t.Error("the region was not read")
+	}
+}
+
 // cached is a region that must not be copied.
 type cached struct{ memory }
 
