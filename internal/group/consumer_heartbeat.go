@@ -255,7 +255,7 @@ func (h *heartbeat) findStatic(id string) *refusal {
 		h.before = existing
 		return h.take(id)
 	}
-	if existing == nil || h.classic != nil && existing.id == id {
+	if existing == nil || existing.id == id && (h.classic != nil || existing.epoch != epochLeaveStatic && !existing.classic()) { // it was fenced, or missed an answer
 		h.before = g.members[id]
 		return h.take(id)
 	}

@@ -200,13 +200,7 @@ func (s *consumerSim) send(c *simConsumer, req *kmsg.ConsumerGroupHeartbeatReque
 				c.slow = 100 // it will be fenced
 			}
 		}
-	case protocol.FencedMemberEpoch, protocol.UnknownMemberID, protocol.GroupIDNotFound:
-		c.epoch, c.full, c.owned, c.assigned = 0, true, map[partitionID]bool{}, map[partitionID]bool{}
-		if c.instance != nil {
-			s.born++
-			c.id = fmt.Sprintf("m%03d", s.born)
-		}
-	case protocol.UnreleasedInstanceID, protocol.FencedInstanceID:
+	case protocol.FencedMemberEpoch, protocol.UnknownMemberID, protocol.GroupIDNotFound, protocol.UnreleasedInstanceID, protocol.FencedInstanceID:
 		c.epoch, c.full, c.owned, c.assigned = 0, true, map[partitionID]bool{}, map[partitionID]bool{}
 	default:
 		s.fatalf("%s for %+v", showReply(resp), req)

@@ -177,7 +177,7 @@ func (h *streamsBeat) findTopology() *refusal {
 	}
 	sent := streams.TopologyOf(h.req.Topology)
 	switch {
-	case sent.Epoch < g.topology.Epoch || sameRecord(sent, g.topology.TopologyValue):
+	case sent.Epoch < g.topology.Epoch || sameRecord(sent.Sorted(), g.topology.Sorted()):
 		return nil
 	case !g.empty() && g.topology.Epoch >= 0:
 		return refuse(protocol.InvalidRequest, "Topology updates are not supported yet.")

@@ -1,8 +1,10 @@
 package streams
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -28,6 +30,23 @@ func TopologyOf(t *kmsg.StreamsGroupHeartbeatRequestTopology) *TopologyValue {
 		})
 	}
 	return v
+}
+
+// Sorted returns a copy for comparisons. Two instances of an application may list their subtopologies and
+// copartition groups in different orders.
+func (v *TopologyValue) Sorted() *TopologyValue {
+	sorted := func(indexes []int16) []int16 { return slices.Sorted(slices.Values(indexes)) }
+	c := *v
+	c.Subtopologies = mapped(v.Subtopologies, func(s Subtopology) Subtopology {
+		s.CopartitionGroups = mapped(s.CopartitionGroups, func(g CopartitionGroup) CopartitionGroup {
+			g.SourceTopics, g.SourceTopicRegex, g.RepartitionSourceTopics = sorted(g.SourceTopics), sorted(g.SourceTopicRegex), sorted(g.RepartitionSourceTopics)
+			return g
+		})
+		slices.SortFunc(s.CopartitionGroups, func(a, b CopartitionGroup) int { return bytes.Compare(a.AppendTo(nil, 0), b.AppendTo(nil, 0)) })
+		return s
+	})
+	slices.SortFunc(c.Subtopologies, func(a, b Subtopology) int { return strings.Compare(a.SubtopologyID, b.SubtopologyID) })
+	return &c
 }
 
 // Inputs lists the topics that the subtopology reads.
