@@ -138,7 +138,7 @@ func (in *instance) admit(req *kmsg.PushTelemetryRequest, now time.Duration, max
 	case now < in.nextPush && !req.Terminating:
 		return protocol.ThrottlingQuotaExceeded
 	}
-	in.terminated, in.nextGet, in.nextPush = req.Terminating, 0, now+in.plan.interval
+	in.nextGet, in.nextPush = 0, now+in.plan.interval
 	switch { // after these two the client asks for its subscription at once
 	case req.SubscriptionID != in.plan.id:
 		return protocol.UnknownSubscriptionID
@@ -148,6 +148,7 @@ func (in *instance) admit(req *kmsg.PushTelemetryRequest, now time.Duration, max
 	if in.nextGet = in.nextPush; len(req.Metrics) > int(maxBytes) {
 		return protocol.TelemetryTooLarge
 	}
+	in.terminated = req.Terminating
 	return protocol.None
 }
 

@@ -67,6 +67,7 @@ func TestProtocol(t *testing.T) {
 		{time.Second, &push{Metrics: make([]byte, 1<<20+1)}, protocol.TelemetryTooLarge},
 		{time.Second, &push{Metrics: bomb, CompressionType: 1}, protocol.TelemetryTooLarge},
 		{time.Second, &push{Metrics: payload[:9]}, protocol.InvalidRecord},
+		{0, &push{Terminating: true, SubscriptionID: 1}, protocol.UnknownSubscriptionID},
 		{0, &push{Terminating: true}, protocol.None},
 		{time.Second, &push{}, protocol.InvalidRequest},
 	} {
