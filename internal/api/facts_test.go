@@ -252,6 +252,25 @@ func TestEventsOfTopic(t *testing.T) {
 	})
 }
 
+func TestEventOfRemovedProtection(t *testing.T) {
+	withNode(t, nil, func(t *testing.T, x *fixture) {
+		x.topic("a", 1)
+		for _, c := range []struct {
+			value        string
+			validateOnly bool
+		}{{"false", true}, {"perhaps", false}, {"false", false}} {
+			ask[*kmsg.IncrementalAlterConfigsResponse](x, 1, &kmsg.IncrementalAlterConfigsRequest{
+				ValidateOnly: c.validateOnly,
+				Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+					ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "a",
+					Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "ottla.protected", Value: &c.value}},
+				}},
+			})
+		}
+		x.wantEvents(activity.Topic("a"), "topic_created test", "protection_removed test")
+	})
+}
+
 func TestEventsOfFencedProducer(t *testing.T) {
 	withNode(t, nil, func(t *testing.T, x *fixture) {
 		first := x.initTransactions("id")

@@ -10,8 +10,10 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/activity"
+	"ottla/internal/config"
 	"ottla/internal/facts"
 	"ottla/internal/protocol"
+	"ottla/internal/topicrule"
 )
 
 // Observed returns a copy of table whose handlers tell Handler.Activity what clients do, and count the error codes of
@@ -157,6 +159,8 @@ func (h *Handler) observeChanges(r *Request) {
 				h.record(r, activity.Topic(deref(t.Topic)), facts.Event{Kind: facts.TopicDeleted})
 			}
 		}
+	case *kmsg.IncrementalAlterConfigsResponse, *kmsg.AlterConfigsResponse:
+		h.recordUnprotected(r)
 	case *kmsg.DeleteGroupsResponse:
 		for _, g := range resp.Groups {
 			if g.ErrorCode == 0 {
@@ -192,6 +196,41 @@ func (h *Handler) recordExtended(r *Request, req *kmsg.CreatePartitionsRequest, 
 	for _, t := range resp.Topics {
 		if t.ErrorCode == 0 {
 			h.record(r, activity.Topic(t.Topic), facts.Event{Kind: facts.PartitionsAdded, Detail: fmt.Sprintf("it has %d partitions now", counts[t.Topic])})
+		}
+	}
+}
+
+// recordUnprotected records the topics whose protection a request has turned off.
+func (h *Handler) recordUnprotected(r *Request) {
+	off := map[string]bool{}
+	asked := func(kind kmsg.ConfigResourceType, topic, name string, value *string) {
+		if kind == kmsg.ConfigResourceTypeTopic && name == config.TopicProtected && value != nil {
+			off[topic] = !topicrule.IsProtected(map[string]string{name: *value})
+		}
+	}
+	answered := func(kind kmsg.ConfigResourceType, topic string, code int16) {
+		if kind == kmsg.ConfigResourceTypeTopic && off[topic] && code == 0 {
+			h.record(r, activity.Topic(topic), facts.Event{Kind: facts.ProtectionRemoved})
+		}
+	}
+	if req, ok := r.decoded.(*kmsg.IncrementalAlterConfigsRequest); ok && !req.ValidateOnly {
+		for _, at := range req.Resources {
+			for _, c := range at.Configs {
+				asked(at.ResourceType, at.ResourceName, c.Name, c.Value)
+			}
+		}
+		for _, at := range r.response.(*kmsg.IncrementalAlterConfigsResponse).Resources {
+			answered(at.ResourceType, at.ResourceName, at.ErrorCode)
+		}
+	}
+	if req, ok := r.decoded.(*kmsg.AlterConfigsRequest); ok && !req.ValidateOnly {
+		for _, at := range req.Resources {
+			for _, c := range at.Configs {
+				asked(at.ResourceType, at.ResourceName, c.Name, c.Value)
+			}
+		}
+		for _, at := range r.response.(*kmsg.AlterConfigsResponse).Resources {
+			answered(at.ResourceType, at.ResourceName, at.ErrorCode)
 		}
 	}
 }

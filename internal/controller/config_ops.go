@@ -72,7 +72,7 @@ func applyOps(v *view, at metadata.ConfigResource, ops []configOp, next map[stri
 		if unchanged && at.Type != metadata.ResourceBroker {
 			continue
 		}
-		if err := checkMinISR(v, at, op.name, value); err != nil {
+		if err := cmp.Or(checkMinISR(v, at, op.name, value), checkProtectionStays(v, at, op.name, value)); err != nil {
 			return nil, err
 		}
 		if err := checkCordon(v, at, op.name, value); err != nil && !unchanged {
@@ -226,7 +226,10 @@ func validateConfigs(v *view, at metadata.ConfigResource, configs map[string]str
 		}
 		return validateTopic(v, at.Name, configs)
 	case metadata.ResourceBroker:
-		return configError(validateBroker(v, at.Name, configs))
+		if err := validateBroker(v, at.Name, configs); err != nil {
+			return configError(err)
+		}
+		return checkDefaults(v, at.Name, configs)
 	case metadata.ResourceGroup:
 		if at.Name == "" {
 			return protocol.Errorf(protocol.InvalidRequest, "Default group resources are not allowed.")

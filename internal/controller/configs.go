@@ -130,8 +130,7 @@ func alterEach(v *view, all []alteration, replace bool) (records []metadata.Mess
 			err = unknown.check(a.at)
 		}
 		if err == nil && replace {
-			omitted := removals(v, a)
-			a.ops, err = append(a.ops, omitted...), checkOmitted(v, a.at, omitted)
+			a.ops = append(a.ops, removals(v, a)...)
 		}
 		if err == nil {
 			made, err = alterResource(v, a.at, a.ops, false)

@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"slices"
+
 	"ottla/internal/config"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
@@ -63,22 +65,50 @@ func validatePolicies(resource string, all map[string]string) error {
 	return nil
 }
 
-// checkOmitted keeps a request that replaces all configs from removing a protection that it does not name.
-func checkOmitted(v *view, at metadata.ConfigResource, removals []configOp) error {
-	for _, op := range removals {
-		if at.Type == metadata.ResourceTopic && op.name == config.TopicProtected {
-			return CheckUnprotected(v.img, at.Name, "a request that replaces all its configs must list "+op.name+"=true")
-		}
+// checkProtectionStays refuses to delete the config of a protection. Tools delete the configs that their files do not list.
+func checkProtectionStays(v *view, at metadata.ConfigResource, name string, value *string) error {
+	if at.Type != metadata.ResourceTopic || name != config.TopicProtected || value != nil {
+		return nil
 	}
-	return nil
+	return CheckUnprotected(v.img, at.Name, name+" cannot be deleted, and a tool that manages its configs must list "+name+"=true")
 }
 
-// inherited returns the default of a topic config. The brokers may have another one in their files
-// than a node that is only a controller.
+// checkDefaults refuses the next configs of a broker, or of all brokers, if a protected topic may then keep less.
+func checkDefaults(v *view, broker string, next map[string]string) error {
+	all := v.dynamic().ClusterWide
+	before, after := config.DynamicValues{ClusterWide: all}, config.DynamicValues{ClusterWide: next}
+	if broker != "" {
+		before.PerNode, after = v.img.Configs(metadata.ResourceBroker, broker), config.DynamicValues{PerNode: next, ClusterWide: all}
+	}
+	from, to := v.defaults(before), v.defaults(after)
+	var protected []string
+	for at, configs := range v.img.AllConfigs() {
+		if at.Type == metadata.ResourceTopic && topicrule.CheckDefaults(configs, from, to) != "" {
+			protected = append(protected, at.Name)
+		}
+	}
+	if protected == nil {
+		return nil
+	}
+	topic := slices.Min(protected)
+	name := topicrule.CheckDefaults(v.img.Configs(metadata.ResourceTopic, topic), from, to)
+	return protocol.Errorf(protocol.PolicyViolation, "Topic %s is protected, and may keep less with the new default of %s. Set %[2]s on each protected topic first.",
+		v.sender.nameOf(topic), name)
+}
+
+// inherited returns the default of a topic config.
 func (v *view) inherited(name string) (value string, certain bool) {
-	dyn := v.dynamic()
-	value, source := v.configured(dyn).TopicDefault(name)
-	return value, v.cfg.BrokerRole || source == config.SourceDynamicDefaultBroker
+	return v.defaults(v.dynamic())(name)
+}
+
+// defaults returns the defaults of topic configs with some altered configs. The brokers may have other ones
+// in their files than a node that is only a controller.
+func (v *view) defaults(altered config.DynamicValues) topicrule.Defaults {
+	cfg := v.configured(altered)
+	return func(name string) (string, bool) {
+		value, source := cfg.TopicDefault(name)
+		return value, v.cfg.BrokerRole || source == config.SourceDynamicDefaultBroker || source == config.SourceDynamicBroker
+	}
 }
 
 func (v *view) shapeOf(t *topicrule.Topic, replicas int) *topicrule.Shape {

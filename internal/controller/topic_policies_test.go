@@ -30,6 +30,11 @@ func (r *ruled) replace(topic string, set configs) string {
 	return r.done(records, errs[0])
 }
 
+// setDefault changes a config of all brokers.
+func (r *ruled) setDefault(name, value string) string {
+	return r.done(alterResource(r.v, metadata.ConfigResource{Type: metadata.ResourceBroker}, []configOp{{name: name, value: &value}}, false))
+}
+
 func (r *ruled) reassign(topic string, replicas ...int32) string {
 	_, err := reassign(r.v, topic, 0, replicas, true)
 	return r.done(nil, err)
@@ -73,6 +78,19 @@ func TestEachChangeOfATopicAsksPolicyAndProtection(t *testing.T) {
 		"protected, deleted": {func(r *ruled) string { return r.delete("kept") }, "is protected"},
 		"protected, lowered": {func(r *ruled) string { return r.alter("kept", short) }, "may keep less"},
 		"protection omitted": {func(r *ruled) string { return r.replace("kept", nil) }, "must list ottla.protected=true"},
+		"protection deleted": {func(r *ruled) string {
+			deletion := []configOp{{name: config.TopicProtected, op: kmsg.IncrementalAlterConfigOpDelete}}
+			return r.done(alterResource(r.v, metadata.ConfigResource{Type: metadata.ResourceTopic, Name: "kept"}, deletion, false))
+		}, "must list ottla.protected=true"},
+		"a lower default":    {func(r *ruled) string { return r.setDefault("log.retention.ms", "5") }, "new default of retention.ms"},
+		"a new limit":        {func(r *ruled) string { return r.setDefault("log.retention.bytes", "5") }, "new default of retention.bytes"},
+		"unclean by default": {func(r *ruled) string { return r.setDefault("unclean.leader.election.enable", "true") }, "is protected"},
+		"harmless defaults": {func(r *ruled) string {
+			return r.setDefault("log.retention.ms", "-1") + r.setDefault("message.max.bytes", "5000")
+		}, ""},
+		"a default that the topic overrides": {func(r *ruled) string {
+			return r.alter("kept", configs{"retention.ms": "-1"}) + r.setDefault("log.retention.ms", "5")
+		}, ""},
 		"protection removed": {func(r *ruled) string {
 			return r.replace("kept", configs{config.TopicProtected: "false"}) + r.delete("kept")
 		}, ""},

@@ -26,7 +26,7 @@ func newRuled(t *testing.T) *ruled {
 	create(t, c, "t", 1)
 	create(t, c, metadata.TierTopic, 1)
 	v := &view{img: c.Image(), nodeID: 1, cfg: c.o.Config, rand: c.o.Rand}
-	v.configured = func(config.DynamicValues) *config.Broker { return c.o.Config }
+	v.configured = c.configured
 	broker := registeredWith(1, 1, FeatureBucket)
 	broker.LogDirs = c.Image().Broker(1).LogDirs
 	r := &ruled{t, v}

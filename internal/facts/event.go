@@ -95,6 +95,8 @@ const (
 	TopicAutoCreated Kind = "topic_auto_created"
 	TopicDeleted     Kind = "topic_deleted"
 	PartitionsAdded  Kind = "partitions_added"
+	// ProtectionRemoved is a request that has set ottla.protected to false.
+	ProtectionRemoved Kind = "protection_removed"
 	// RecordsDeleted is a DeleteRecords request. Offsets has the old and the new log start offset.
 	RecordsDeleted Kind = "records_deleted"
 	// RetentionByTime and RetentionBySize are deletions by retention, with Offsets as for RecordsDeleted.

@@ -23,9 +23,30 @@ func Protection(topic, consequence string) error {
 		topic, consequence, config.TopicProtected)
 }
 
-// CheckProtected refuses a change by which a protected topic may keep less. inherited returns the
-// default of a config, or false if the brokers may have another one.
-func CheckProtected(before, after *Topic, inherited func(name string) (string, bool)) error {
+// Defaults returns the default of a topic config. certain is false if the brokers may have another one.
+type Defaults func(name string) (value string, certain bool)
+
+// CheckDefaults returns a config by whose new default a protected topic may keep less, or "".
+func CheckDefaults(configs map[string]string, before, after Defaults) string {
+	if !IsProtected(configs) {
+		return ""
+	}
+	for _, name := range append(slices.Clone(config.Deleting), "unclean.leader.election.enable") {
+		from, knownFrom := before(name)
+		to, knownTo := after(name)
+		keepsAll, decides := config.KeepingAll[name]
+		switch _, own := configs[name]; {
+		case own, from == to && knownFrom == knownTo:
+		case decides && knownTo && !config.DeletesRecords(name, keepsAll, to):
+		case decides && (!knownFrom || !knownTo), config.DeletesRecords(name, from, to):
+			return name
+		}
+	}
+	return ""
+}
+
+// CheckProtected refuses a change by which a protected topic may keep less.
+func CheckProtected(before, after *Topic, inherited Defaults) error {
 	if !IsProtected(before.Configs) {
 		return nil
 	}
