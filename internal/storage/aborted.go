@@ -253,10 +253,7 @@ func (l *Log) eachAborted(p *txnPlan, visit func(logfile.AbortedTxn)) error {
 			visit(t)
 		}
 	})
-	if err != nil {
-		return l.readFailed(err)
-	}
-	return nil
+	return l.readFailed(err)
 }
 
 // verifyForeignTxns verifies the entries that another process wrote to a transaction index, by rebuilding them from

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -280,7 +279,7 @@ func (l *Log) checkProducers(list *batchList, o AppendOptions) error {
 				return err
 			}
 		}
-		if err := cmp.Or(l.checkFirstBatch(p, b, o.Origin), checkProducer(p, b, o.Origin, m.end)); err != nil {
+		if err := checkProducer(p, b, o.Origin, m.end, l.end); err != nil {
 			return err
 		}
 		if len(list.batches) > 1 {

@@ -184,9 +184,7 @@ func (l *Log) drainActive() {
 	if !usable {
 		return
 	}
-	if err := drain(h); err != nil { // h is open if any bytes wait, because they are not synced
-		_ = l.dir.fail(err)
-	}
+	_ = l.dir.fail(drain(h)) // h is open if any bytes wait, because they are not synced
 }
 
 // writeLargest syncs the logs with the most waiting bytes, until the buffer has room again. An error

@@ -136,10 +136,7 @@ func (w *cleanWriter) write(b []byte) error {
 	w.written += int64(len(b))
 	from := w.writtenBack
 	w.writtenBack = w.written / iosched.MinStep * iosched.MinStep
-	if err := w.log.dir.inSteps(iosched.Request{Kind: iosched.Compaction}, from, w.writtenBack, w.handle.WriteBack); err != nil {
-		return w.log.dir.writeFailed(err)
-	}
-	return nil
+	return w.log.dir.writeFailed(w.log.dir.inSteps(iosched.Request{Kind: iosched.Compaction}, from, w.writtenBack, w.handle.WriteBack))
 }
 
 func (w *cleanWriter) spill(s *segment, list ...*logfile.Index) error {

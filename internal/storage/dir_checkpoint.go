@@ -97,10 +97,7 @@ func (d *dir) writeRecent() error {
 	if err := writeFile(d.env.fs, name+vfs.TempSuffix, logfile.EncodeOffsetsWithSum(lines)); err != nil {
 		return d.writeFailed(err)
 	}
-	if err := d.env.fs.Rename(name+vfs.TempSuffix, name); err != nil {
-		return d.writeFailed(err)
-	}
-	return nil
+	return d.writeFailed(d.env.fs.Rename(name+vfs.TempSuffix, name))
 }
 
 // dropRecent removes .ottla_flushed.recent, durably.
@@ -247,10 +244,7 @@ func (d *dir) replaceCheckpoint(name string, lines []logfile.OffsetLine) error {
 		return d.replaceSummed(name, logfile.EncodeOffsets(lines), nil)
 	}
 	// This file changes every second, so it has its own checksum.
-	if err := vfs.WriteFileAtomic(d.env.fs, filepath.Join(d.path, name), logfile.EncodeOffsetsWithSum(lines), 0o644); err != nil {
-		return d.writeFailed(err)
-	}
-	return nil
+	return d.writeFailed(vfs.WriteFileAtomic(d.env.fs, filepath.Join(d.path, name), logfile.EncodeOffsetsWithSum(lines), 0o644))
 }
 
 // noLine gives no log a line. It is the argument of write for a file whose lines the caller passes.

@@ -21,9 +21,8 @@ func (m *Manager) loadDirs(ctx context.Context) error {
 		d := m.dirs[i]
 		all[i] = d.evidence
 		var err error
-		if keys[i], err = d.collectEvidence(); err != nil {
-			_ = d.fail(err)
-		}
+		keys[i], err = d.collectEvidence()
+		_ = d.fail(err)
 	})
 	parallel(n, n, func(i int) {
 		if d := m.dirs[i]; d.failed() == nil {
@@ -58,7 +57,8 @@ func (d *dir) collectEvidence() ([]logfile.PartitionKey, error) {
 	v.Clean = v.Clean && d.clean
 	v.Points, v.Starts, v.HighWatermarks, v.Cleaned = d.points, d.starts, d.highWatermarks, d.cleaned
 	v.Flushed, v.Recent, v.Missing = d.flushed, d.recent, d.missingOnDisk
-	d.findMissing(v)
+	d.missing = v.Lacking()
+	_ = d.writeMissing() // before a checkpoint forgets them; on a full disk this process still knows
 	return keys, nil
 }
 
@@ -85,13 +85,9 @@ func (m *Manager) loadDir(ctx context.Context, d *dir, keys []logfile.PartitionK
 	if d.clean && d.failed() == nil {
 		// Some verdicts need the clean stop as evidence, so its marker stays until they are on disk.
 		_ = d.record() // on a full disk the next checkpoint tries again
-		if err := d.removeCleanStop(); err != nil {
-			_ = d.fail(err)
-		}
+		_ = d.fail(d.removeCleanStop())
 	}
-	if err := d.finishReplay(); err != nil {
-		_ = d.fail(err)
-	}
+	_ = d.fail(d.finishReplay())
 	for _, l := range m.list(d) {
 		if err := l.finishRestart(); err != nil {
 			_ = d.fail(err) // its start cannot be trusted

@@ -119,9 +119,9 @@ func (d *dir) failed() error {
 	return d.failure
 }
 
-// fail takes the dir offline and returns the error for the caller.
+// fail takes the dir offline unless err is nil, and returns the error for the caller.
 func (d *dir) fail(err error) error {
-	if isClosed(err) {
+	if err == nil || isClosed(err) {
 		return err
 	}
 	failure, ok := err.(*StorageError) //nolint:errorlint // a wrapped one has more context

@@ -399,10 +399,7 @@ func (d *dir) promote(path string, key logfile.PartitionKey) error {
 	if err == nil {
 		err = d.env.fs.SyncDir(d.path)
 	}
-	if err != nil {
-		return d.fail(err)
-	}
-	return nil
+	return d.fail(err)
 }
 
 // Close removes the copy, unless it has replaced the log.

@@ -31,9 +31,7 @@ func (m *Manager) findOlderDirs() {
 		}
 		if d.evidence.Valid && d.inventory.found < noted {
 			m.env.repaired(d.path, "the log dir is an older copy; its partitions copy their newest records from other replicas, if there are any")
-			if err := d.markRecordsLost(); err != nil {
-				_ = d.fail(err)
-			}
+			_ = d.fail(d.markRecordsLost())
 		}
 		d.inventory.outdated = d.inventory.outdated || len(m.dirs) > 1
 	}

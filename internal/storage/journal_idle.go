@@ -80,10 +80,7 @@ func (j *journal) syncIfIdle() error {
 	if err := j.checkpointHeld(); err != nil || !j.endRounds() {
 		return err
 	}
-	if err := j.dir.unmarkJournal(); err != nil {
-		return j.dir.fail(err)
-	}
-	return nil
+	return j.dir.fail(j.dir.unmarkJournal())
 }
 
 // checkJournals runs every journalIdleInterval.

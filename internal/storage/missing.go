@@ -10,12 +10,6 @@ import (
 // This file keeps the verdict on the partitions that have no log, because their folder is missing or
 // cannot be opened. The inventory keeps their entries meanwhile, for the day when the folder returns.
 
-// findMissing durably notes the logs whose folder has left the dir, before a checkpoint forgets them.
-func (d *dir) findMissing(evidence *logfile.Evidence) {
-	d.missing = evidence.Lacking()
-	_ = d.writeMissing() // on a full disk this process still knows
-}
-
 // writeMissing saves the names in missing.
 func (d *dir) writeMissing() error {
 	var lines []logfile.OffsetLine

@@ -10,7 +10,10 @@ import (
 
 // checkProducer tells whether b may be appended in the state p of its producer; p is nil for an
 // unknown one. marker is the marker of a control batch.
-func checkProducer(p *logfile.Producer, b record.Batch, origin record.Origin, marker *record.EndTxnMarker) error {
+func checkProducer(p *logfile.Producer, b record.Batch, origin record.Origin, marker *record.EndTxnMarker, logEnd int64) error {
+	if p == nil && logEnd == 0 && origin == record.Client && b.BaseSequence() > 0 { // any other log may have forgotten the producer
+		return fmt.Errorf("%w: producer %d begins an empty partition with sequence %d, not 0", ErrOutOfOrderSequence, b.ProducerID(), b.BaseSequence())
+	}
 	if p == nil {
 		return nil
 	}
@@ -32,15 +35,6 @@ func checkProducer(p *logfile.Producer, b record.Batch, origin record.Origin, ma
 		return fmt.Errorf("%w: producer %d has a transaction open since offset %d and wrote outside of it", ErrInvalidTxnState, p.ID, p.TxnFirst)
 	}
 	return nil
-}
-
-// checkFirstBatch refuses a batch that has overtaken the first one of its producer. Only a log that has never
-// had a record can tell: any other may have forgotten the producer.
-func (l *Log) checkFirstBatch(p *logfile.Producer, b record.Batch, origin record.Origin) error {
-	if p != nil || l.end > 0 || origin != record.Client || b.BaseSequence() <= 0 {
-		return nil
-	}
-	return fmt.Errorf("%w: producer %d begins an empty partition with sequence %d, not 0", ErrOutOfOrderSequence, b.ProducerID(), b.BaseSequence())
 }
 
 func checkSequence(p *logfile.Producer, b record.Batch) error {

@@ -355,7 +355,7 @@ func (l *Log) scanFailedAt(s *segment, offset int64, scan *logfile.Scanner) erro
 // readFailed returns the error for a failed read. The dir stays online: one
 // unreadable sector must not affect other partitions.
 func (l *Log) readFailed(err error) error {
-	if errors.Is(err, logfile.ErrClosed) || errors.Is(err, ErrStorage) || isCorrupt(err) {
+	if err == nil || errors.Is(err, logfile.ErrClosed) || errors.Is(err, ErrStorage) || isCorrupt(err) {
 		return err
 	}
 	return &StorageError{Dir: l.dir.path, Err: err}

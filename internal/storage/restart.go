@@ -97,10 +97,7 @@ func (l *Log) endRestart() error {
 	if err == nil {
 		err = l.env.fs.SyncDir(l.path)
 	}
-	if err != nil {
-		return l.dir.fail(err)
-	}
-	return nil
+	return l.dir.fail(err)
 }
 
 // finishRestart completes a TruncateFullyAndStartAt that a crash has interrupted. A log with records

@@ -168,10 +168,7 @@ func (s *saved) rename() error {
 	if closed || stale {
 		return nil // the folder was renamed, or the log was truncated
 	}
-	if err := l.env.fs.Rename(l.epochsPath()+vfs.TempSuffix, l.epochsPath()); err != nil {
-		return l.dir.writeFailed(err)
-	}
-	return nil
+	return l.dir.writeFailed(l.env.fs.Rename(l.epochsPath()+vfs.TempSuffix, l.epochsPath()))
 }
 
 // folders returns the number of folders that syncNames makes durable.

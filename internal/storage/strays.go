@@ -24,10 +24,7 @@ func (l *Log) setAside(why string) error {
 		return err
 	}
 	l.env.log.Warn("set aside the folder of a partition", "reason", why, "path", l.path)
-	if err := l.env.fs.SyncDir(l.dir.path); err != nil {
-		return l.dir.fail(err)
-	}
-	return nil
+	return l.dir.fail(l.env.fs.SyncDir(l.dir.path))
 }
 
 // SettleTwins keeps one log of each partition that was found in several dirs. That happens

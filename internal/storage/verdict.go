@@ -185,8 +185,5 @@ func (l *Log) EndDoubt() error {
 			return l.dir.writeFailed(err)
 		}
 	}
-	if err := l.env.fs.SyncDir(l.path); err != nil {
-		return l.dir.fail(err)
-	}
-	return nil
+	return l.dir.fail(l.env.fs.SyncDir(l.path))
 }
