@@ -136,7 +136,7 @@ func TestLogWithoutItsEmptySegmentKeepsItsOffsets(t *testing.T) {
 }
 
 // withSegmentOfAnotherLog returns a stopped log.
-func withSegmentOfAnotherLog(t *testing.T) *cleanTest {
+func withSegmentOfAnotherLog(t *testing.T, records int) *cleanTest {
 	name := logfile.SegmentName(0, logfile.LogSuffix)
 	logWith := func(value string, records int) *cleanTest {
 		c := newCleanTest(t, func(o *Options) { o.InventoryMark, o.Default.Compact = testMark, false })
@@ -146,23 +146,54 @@ func withSegmentOfAnotherLog(t *testing.T) *cleanTest {
 		c.down(true)
 		return c
 	}
-	orders, payroll := logWith("order", 5), logWith("salary", 8)
+	orders, payroll := logWith("order", 5), logWith("wages", records)
 	orders.edit(name, func([]byte) []byte { return must(vfs.ReadFile(payroll.mem, filepath.Join(folderPath, name)))(t) })
 	return orders
 }
 
-func TestLongerSegmentOfAnotherLogIsNotServed(t *testing.T) {
-	orders := withSegmentOfAnotherLog(t)
-	orders.check(orders.up())
-	for range 2 {
-		if v := orders.m.Verdict(orders.TP()); v.Condition != logfile.Short || v.Intact != 0 || orders.EndOffset() != 5 {
-			t.Errorf("the log ends at %d, and the verdict is %+v", orders.EndOffset(), v)
-		}
-		if read, err := orders.readAll(0, 1<<20); len(read) > 0 || !isCorrupt(err) {
-			t.Errorf("a consumer gets %d batches: %v", len(read), err)
-		}
-		orders.down(false)
+func TestSegmentOfAnotherLogIsNotServed(t *testing.T) {
+	for _, records := range []int{3, 5, 8} {
+		orders := withSegmentOfAnotherLog(t, records)
 		orders.check(orders.up())
+		for range 2 {
+			if v := orders.m.Verdict(orders.TP()); v.Condition != logfile.Short || v.Intact != 0 || orders.EndOffset() != 5 {
+				t.Errorf("%d records: the log ends at %d, and the verdict is %+v", records, orders.EndOffset(), v)
+			}
+			if read, err := orders.readAll(0, 1<<20); len(read) > 0 || !isCorrupt(err) {
+				t.Errorf("%d records: a consumer gets %d batches: %v", records, len(read), err)
+			}
+			orders.down(false)
+			orders.check(orders.up())
+		}
+	}
+}
+
+// The start reads only the end of a long segment, and then the header of its first batch.
+func TestFirstBatchOfALongSegment(t *testing.T) {
+	const crcAt = 17
+	name := logfile.SegmentName(0, logfile.LogSuffix)
+	logWith := func(value string) *cleanTest {
+		c := newCleanTest(t, func(o *Options) {
+			o.InventoryMark, o.Default.Compact, o.Default.IndexIntervalBytes, o.Default.SegmentBytes = testMark, false, 1, 1<<20
+		})
+		for range 20 {
+			c.put(record.BuilderOptions{}, kv("key", value))
+		}
+		c.down(true)
+		return c
+	}
+	orders, other := logWith("order"), must(vfs.ReadFile(logWith("wages").mem, filepath.Join(folderPath, name)))(t)
+	flip := func(b []byte) []byte { b[crcAt] ^= 1; return b }
+	for i, c := range []struct {
+		edit     func([]byte) []byte
+		setAside bool
+	}{{flip, false}, {flip, false}, {func([]byte) []byte { return other }, true}} {
+		orders.edit(name, c.edit)
+		orders.check(orders.up())
+		if v := orders.m.Verdict(orders.TP()); v.Incomplete() != c.setAside {
+			t.Errorf("start %d: %+v", i, v)
+		}
+		orders.down(true)
 	}
 }
 
@@ -197,7 +228,7 @@ func TestRaisedEpochBelowTheLogStartHarmsNoRecord(t *testing.T) {
 }
 
 func TestCrashAtAnyPointOfAStartLeavesTheVerdict(t *testing.T) {
-	orders := withSegmentOfAnotherLog(t)
+	orders := withSegmentOfAnotherLog(t, 8)
 	var crashes []*vfs.Mem
 	faults := vfs.NewFault(orders.mem)
 	faults.Add(vfs.Rule{Op: vfs.OpChange, Hook: func(vfs.Event) {

@@ -17,6 +17,7 @@ func (l *Log) entry() (logfile.LogEntry, bool) {
 		return logfile.LogEntry{}, false
 	}
 	e := logfile.LogEntry{TopicID: l.tp.TopicID, Start: l.start, End: l.point, Cleaned: l.cleaned, GapsKnown: !l.gapsUnknown, Scrubbed: l.scrubbed.Load()}
+	e.Last = logfile.SegmentID{Base: l.active().base, CRC: int64(l.active().firstCRC)}
 	e.Epochs = slices.Clone(logfile.EpochsBetween(l.epochs.Entries, l.start, l.point))
 	if s := l.active(); s.size > 0 && s.maxKnown && s.max.Offset < l.point {
 		e.Newest = s.max
@@ -47,7 +48,7 @@ func (l *Log) entry() (logfile.LogEntry, bool) {
 // but their segments and the epochs without records may differ.
 func (f *Future) entry() logfile.LogEntry {
 	e, _ := f.source.entry()
-	e.Segments, e.Epochs, e.Newest, e.CompactedBelow = 0, nil, logfile.TimeEntry{}, 0
+	e.Segments, e.Epochs, e.Newest, e.CompactedBelow, e.Last = 0, nil, logfile.TimeEntry{}, 0, logfile.SegmentID{}
 	f.copy.mu.Lock()
 	defer f.copy.mu.Unlock()
 	e.Gaps, e.Aborts = mergeSpans(slices.Concat(e.Gaps, f.copy.gaps)), mergeSpans(slices.Concat(e.Aborts, f.copy.abortSpans()))

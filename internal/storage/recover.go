@@ -210,8 +210,8 @@ func (r *recovery) run() error {
 		if err := r.scan(); err != nil {
 			return err
 		}
-		if r.expected.Overlong(l.end) {
-			if err := r.setAsideLast(); err != nil {
+		if why := r.expected.OtherSegment(logfile.Found{End: l.end, Last: r.identifyLast()}); why != "" {
+			if err := r.setAsideLast(why); err != nil {
 				return err
 			}
 			continue

@@ -137,9 +137,9 @@ func (r *recovery) moveAside(s *segment) error {
 
 // setAsideLast removes a last segment that the log did not have when it was closed. It may belong to
 // another partition, whose records the consumers of this one must not get. The log is then Short.
-func (r *recovery) setAsideLast() error {
+func (r *recovery) setAsideLast(why string) error {
 	l, s := r.log, r.log.active()
-	l.env.repaired(s.file.Path(), r.expected.OverlongReason(l.end)+"; it is kept as a .cut file")
+	l.env.repaired(s.file.Path(), why+"; it is kept as a .cut file")
 	s.unpin()
 	if err := r.moveAside(s); err != nil {
 		return err
@@ -200,13 +200,16 @@ func (r *recovery) snapshotAt() int64 {
 // also checks for gaps after empty segments, which the scan has not covered.
 func (r *recovery) missStart() error {
 	l, begin := r.log, r.start
-	if !l.keepsDamage() || r.compareStart() {
+	switch x := &r.expected; {
+	case !l.keepsDamage(), x.Entry == nil && x.Outdated == nil && r.point != afterCleanStop:
 		return nil
-	}
-	if e := r.expected.Outdated; e != nil {
-		begin = max(begin, e.Start)
-	} else if r.point != afterCleanStop {
+	case x.Entry != nil:
+		if !logfile.Covers(l.gaps, begin, l.segments[0].base) {
+			r.missFrom(begin)
+		}
 		return nil
+	case x.Outdated != nil:
+		begin = max(begin, x.Outdated.Start)
 	}
 	for _, s := range l.segments[:len(l.segments)-1] {
 		if s.size > 0 || s.base < l.start {

@@ -136,25 +136,26 @@ func (r *recovery) lacksNewest(s *segment, last logfile.TimeEntry, upTo int64) b
 	return e != nil && e.Newest.Timestamp > last.Timestamp && s.base <= e.Newest.Offset && e.Newest.Offset <= upTo
 }
 
-// compareStart adds the offsets between the log start and the first segment as damage. It returns
-// false if the inventory does not know the log.
-func (r *recovery) compareStart() bool {
-	l := r.log
-	if r.expected.Entry == nil {
-		return false
-	}
-	if !logfile.Covers(l.gaps, r.start, l.segments[0].base) {
-		r.missFrom(r.start)
-	}
-	return true
-}
-
 // noteEpoch compares the leader epoch of a scanned batch with the inventory. Type order has rejected a higher one.
 func (r *recovery) noteEpoch(b record.Batch) {
 	if e := r.expected.Entry; e != nil && b.BaseOffset() < e.End && b.BaseOffset() >= e.Start && b.LeaderEpoch() > logfile.NoEpoch {
 		recorded := logfile.EpochCache{Entries: e.Epochs}
 		r.found.EarlierEpoch = r.found.EarlierEpoch || b.LeaderEpoch() < recorded.At(b.BaseOffset())
 	}
+}
+
+// identifyLast identifies the last segment by its first batch, unless that is damaged.
+func (r *recovery) identifyLast() logfile.SegmentID {
+	l, s, e := r.log, r.log.active(), r.expected.Entry
+	if s.size > 0 && s.firstCRC == 0 {
+		_ = l.walk(s, 0, searchBuffers, func(scan *logfile.Scanner) error { // a read reports the damage
+			if crc := scan.Header.CRC(); scan.Pos == 0 && (e != nil && e.Last.CRC == int64(crc) || scan.CheckCRC() == nil) {
+				s.firstCRC = crc
+			}
+			return errStopWalk
+		})
+	}
+	return logfile.SegmentID{Base: s.base, CRC: int64(s.firstCRC)}
 }
 
 // compareSegments leaves the closed segments to Log.survey, unless the inventory knows them as they are.

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"io/fs"
 	"math"
 	"slices"
 	"time"
@@ -18,7 +19,8 @@ import (
 //     grows fast cannot keep the scrubber from the others.
 //  3. Damage is recorded as by any read, where a repair finds it (Log.FirstDamage).
 //     The turn goes on with the next segment.
-//  4. The position goes into the inventory now and then, so restarts do not starve the last logs.
+//  4. While it measures the dir, it looks for open files that somebody has removed.
+//  5. The position goes into the inventory now and then, so restarts do not starve the last logs.
 //
 // Rejected: a fixed rate. It reads a small dir needlessly often, and a large one too
 // seldom.
@@ -103,6 +105,9 @@ func (s *scrubber) dirSize() float64 {
 		s.size, s.sizeSteps = 0, len(logs)/sizesPerStep
 		for _, l := range logs {
 			s.size += float64(l.Size())
+			if offset, ok := l.Unlinked(); ok {
+				l.noteUnreadable(offset, l.currentGeneration(), fs.ErrNotExist)
+			}
 		}
 	}
 	return s.size
@@ -137,14 +142,30 @@ func (l *Log) scrub(from, upTo int64, maxBytes int) (next int64, bytes int) {
 	slice, p, _ := l.readChecked(iosched.Scrub, from, upTo, maxBytes, true, checkAll)
 	defer slice.Release()
 	if slice.Len() > 0 {
-		l.mu.Lock()
-		if at := l.unreadable; at != nil && from <= *at && *at < p.checked {
-			l.unreadable = nil // the error has passed
+		if _, unlinked := l.Unlinked(); !unlinked {
+			l.mu.Lock()
+			if at := l.unreadable; at != nil && from <= *at && *at < p.checked {
+				l.unreadable = nil // the error has passed
+			}
+			l.mu.Unlock()
 		}
-		l.mu.Unlock()
 		return max(from+1, p.checked), slice.Len()
 	}
 	return l.nextBase(from), 0
+}
+
+// Unlinked returns the first offset in a file that somebody has removed while it is open. Reads and appends
+// still succeed, but the next start would not find the records.
+func (l *Log) Unlinked() (offset int64, ok bool) {
+	l.reshaping.Lock() // compaction renames files
+	defer l.reshaping.Unlock()
+	l.mu.Lock()
+	segments, start := l.segments, l.localStart()
+	l.mu.Unlock()
+	if i := slices.IndexFunc(segments, func(s *segment) bool { return s.file.Unlinked() }); i >= 0 {
+		return max(segments[i].base, start), true
+	}
+	return 0, false
 }
 
 // nextBase returns the base of the first segment that begins above an offset, or math.MaxInt64 if there

@@ -37,6 +37,8 @@ type segment struct {
 	// first is the largest timestamp of the first batch, from which segment.ms counts.
 	// It is noFirst without a batch, and unknownFirst until it is read.
 	first int64
+	// firstCRC is the CRC of the first batch, or 0 if it is not known.
+	firstCRC uint32
 	// createdMs is the time at which this process created, opened or emptied the segment.
 	createdMs int64
 	// begunMs is the time at which this process appended the first batch, or 0.
@@ -136,6 +138,9 @@ func (s *segment) fits(offset int64) bool {
 func (s *segment) note(b record.Batch, pos int64, interval, maxBytes int32) {
 	if s.first == noFirst {
 		s.first = b.MaxTimestamp()
+	}
+	if pos == 0 {
+		s.firstCRC = b.CRC()
 	}
 	if b.MaxTimestamp() > s.max.Timestamp {
 		s.max = logfile.TimeEntry{Timestamp: b.MaxTimestamp(), Offset: b.LastOffset()}

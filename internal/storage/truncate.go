@@ -90,10 +90,7 @@ func (l *Log) truncate(offset int64) error {
 	if l.dirty() {
 		l.dir.flushSoon(l) // an earlier flush does not cover the new state
 	}
-	if err := l.pastDamage(l.reloadProducers); err != nil {
-		return l.dir.fail(err)
-	}
-	return nil
+	return l.dir.fail(l.pastDamage(l.reloadProducers))
 }
 
 // restartBelow is a truncation below the batches on disk. The producers at an evicted offset are
@@ -249,7 +246,7 @@ func (l *Log) cutSegment(s *segment, size, end int64) error {
 	s.max, s.maxKnown = last, true
 	s.times.Last, s.times.LastKnown = last, true
 	if s.size == 0 {
-		s.first, s.createdMs = noFirst, l.env.nowMs()
+		s.first, s.firstCRC, s.createdMs = noFirst, 0, l.env.nowMs()
 	}
 	l.mu.Unlock()
 	return l.noteAgain(s)

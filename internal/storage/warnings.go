@@ -34,7 +34,7 @@ func strayWarnings(node int32, paths []string) []health.Finding {
 		Node:    &node,
 		Message: fmt.Sprintf("broker %d keeps folders whose names end in -stray, %d in all", node, len(paths)),
 		Detail:  "the first is " + paths[0],
-		Remedy:  "these folders may contain the only copy of some records. Check them with 'ottla storage dump' before you remove them. The node may run meanwhile",
+		Remedy:  "these folders may contain the only copy of some records. Check their files with 'ottla storage dump' before you remove them. The node may run meanwhile",
 	}}
 }
 

@@ -118,7 +118,7 @@ func (p *partitionCheck) judge() {
 	if batches := p.journaled[p.key]; len(batches) > 0 {
 		end = max(end, batches[len(batches)-1].LastOffset()+1)
 	}
-	switch v := x.Judge(logfile.Found{Folder: p.folder, Start: start, Intact: end, End: end}); {
+	switch v := x.Judge(logfile.Found{Folder: p.folder, Start: start, Intact: end, End: end, Last: p.lastID}); {
 	case v.Condition == logfile.Foreign:
 		p.reportFile(p.path, "P17", -1, "%s", v.Reason)
 	case v.Incomplete() && (x.Entry != nil || !p.clean): // otherwise checkpoints reports it

@@ -22,6 +22,7 @@ type partitionCheck struct {
 	key      logfile.PartitionKey
 	expected logfile.Expected
 
+	lastID    logfile.SegmentID
 	end       int64
 	epoch     int32
 	producers logfile.Producers

@@ -176,6 +176,9 @@ func (c *segmentCheck) content(scan *logfile.Scanner) {
 	} else if c.failed(err) {
 		return
 	}
+	if c.last && scan.Pos == 0 {
+		c.lastID = logfile.SegmentID{Base: c.base, CRC: int64(scan.Header.CRC())}
+	}
 	end, timestamp, err := scan.Marker(c.Codecs)
 	if c.failed(err) {
 		return

@@ -146,6 +146,16 @@ func (f *File) IsOpen() bool {
 	return f.handle != nil
 }
 
+// Unlinked tells whether the file is open, and another program has removed its name.
+func (f *File) Unlinked() bool {
+	if !f.IsOpen() {
+		return false
+	}
+	_, err := f.files.fs.Stat(f.Path())
+	_, gone := f.where()
+	return errors.Is(err, os.ErrNotExist) && !gone
+}
+
 // TryAcquire is Acquire without I/O. It returns nil if the file is not open.
 func (f *File) TryAcquire() vfs.File {
 	c := f.files

@@ -37,7 +37,12 @@ type LogEntry struct {
 	Epochs []EpochEntry
 	// Scrubbed is 1 more than the offset at which the scrubber goes on. It is 0 in all other logs of the dir.
 	Scrubbed int64
+	// Last identifies the last segment, because no batch names its partition.
+	Last SegmentID
 }
+
+// SegmentID is the base offset of a segment and the CRC of its first batch. A CRC of 0 is unknown.
+type SegmentID struct{ Base, CRC int64 }
 
 // Append appends the encoded entry to b.
 func (e *LogEntry) Append(b []byte) []byte {
@@ -57,10 +62,7 @@ func (e *LogEntry) Append(b []byte) []byte {
 	for _, x := range e.Epochs {
 		b = appendVarints(b, int64(x.Epoch), x.Start)
 	}
-	if e.Scrubbed > 0 {
-		b = appendVarints(b, e.Scrubbed)
-	}
-	return b
+	return appendVarints(b, e.Scrubbed, e.Last.Base, e.Last.CRC)
 }
 
 // Entry returns the entry of a log, or nil if there is none.
@@ -82,7 +84,7 @@ func (v *Inventory) Entry(key PartitionKey) *LogEntry {
 		e.Epochs = append(e.Epochs, EpochEntry{int32(r.next()), r.next()})
 	}
 	if len(r.rest) > 0 {
-		e.Scrubbed = r.next()
+		e.Scrubbed, e.Last = r.next(), SegmentID{r.next(), r.next()}
 	}
 	if r.failed {
 		return nil

@@ -40,6 +40,7 @@ type Found struct {
 	EarlierEpoch bool
 	// Nameless is true if the folder has lost its topic id.
 	Nameless bool
+	Last     SegmentID
 }
 
 // Judge returns the verdict on a log that has a folder.
@@ -68,18 +69,20 @@ func (x *Expected) foreign(f Found) (why string) {
 		return "it has batches of an earlier leader epoch, which a later leader has replaced"
 	case f.Nameless && (f.Holes || x.Clean && f.End != x.Point):
 		return "it has neither its topic id nor its records, so it may belong to another topic"
-	case x.Overlong(f.End):
-		return x.OverlongReason(f.End)
 	}
-	return ""
+	return x.OtherSegment(f)
 }
 
-// Overlong tells whether a log ends after the offset at which the inventory saw it closed.
-func (x *Expected) Overlong(end int64) bool { return x.Entry != nil && x.Clean && end > x.Point }
-
-// OverlongReason describes a log that is Overlong.
-func (x *Expected) OverlongReason(end int64) string {
-	return fmt.Sprintf("the log was closed at offset %d and now ends at %d, so its last segment may belong to another partition", x.Point, end)
+// OtherSegment returns why the last segment is not the one with which the log was closed, or "".
+func (x *Expected) OtherSegment(f Found) (why string) {
+	switch {
+	case x.Entry == nil || !x.Clean:
+	case f.End > x.Point:
+		return fmt.Sprintf("the log was closed at offset %d and now ends at %d, so its last segment may belong to another partition", x.Point, f.End)
+	case f.Last.Base == x.Entry.Last.Base && f.Last.CRC != x.Entry.Last.CRC && min(f.Last.CRC, x.Entry.Last.CRC) > 0:
+		return "its last segment begins with another batch than when it was closed, so it may belong to another partition"
+	}
+	return ""
 }
 
 // EndsEarly describes a log that is Short.
