@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -72,6 +73,39 @@ func TestLeaderGivesUpOnlyWhatNoReplicaHas(t *testing.T) {
 		r.awaitValues(1, "first", "third", "fourth")
 		r.awaitValues(2, "first", "third", "fourth")
 	}, acceptLoss)
+}
+
+func TestNothingIsGivenUpWhileAReplicaIsStopped(t *testing.T) {
+	t.Parallel()
+	onReplicas(t, []int32{1, 2}, func(t *testing.T, r *replicaSet) {
+		for _, value := range []string{"first", "second", "third"} {
+			r.write(value)
+		}
+		r.stop(2)
+		r.awaitISR(1)
+		r.rot(1, "t-0", "second")
+		r.on(1).Log().Recheck(1, 1<<20)
+		r.await("the finding", func() bool { return r.warns(1, "repair_waits") })
+		r.start(2)
+		r.awaitValues(1, "first", "second", "third")
+		r.await("the end of the finding", func() bool { return !r.warns(1, "repair_waits") })
+	}, acceptLoss, "min.insync.replicas=1")
+}
+
+func TestSegmentThatIsRemovedWhileOpenIsWrittenAgain(t *testing.T) {
+	t.Parallel()
+	onReplicas(t, []int32{1}, func(_ *testing.T, r *replicaSet) {
+		r.write("first")
+		r.connect(1).fetch("t", 0)
+		w := r.world(1)
+		w.must(w.mem.Remove(filepath.Join(r.on(1).Log().Path(), "00000000000000000000.log")))
+		r.write("second")
+		r.await("the repair", func() bool { return r.warns(1, "files_repaired") })
+		r.stop(1)
+		r.start(1)
+		r.awaitISR(1)
+		r.awaitValues(1, "first", "second")
+	}, "min.insync.replicas=1")
 }
 
 // Broker 2 cannot fetch past the damage that nobody can repair, and so never gets in sync.

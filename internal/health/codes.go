@@ -90,6 +90,9 @@ var (
 	RecordsDamaged = Define(OfNode, "records_damaged",
 		"Records are damaged or missing on a broker, and consumers stop at them.",
 		"Start the other replicas. If no replica stores the records, [give them up](replication.md#records-that-no-replica-has).")
+	RepairWaits = Define(OfNode, "repair_waits",
+		"A broker has damaged records, and another replica is stopped or refuses its request. No records are given up meanwhile.",
+		"Start the other brokers, with an empty disk if theirs is lost. With ACLs, give the brokers' user Read on the topic.")
 	FilesRepaired = Define(OfNode, "files_repaired",
 		"The node has found damaged files in the last day. The finding names them, and says what the node has done.",
 		"Check the disk and the kernel's log, and replace the disk if it is failing. A restart of the node ends the finding.")

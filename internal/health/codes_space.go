@@ -7,7 +7,7 @@ var (
 		"Bring all replicas of these partitions in sync. The broker then removes the copies.")
 	StrayFolders = Define(OfNode, "stray_folders",
 		"A broker keeps folders that it does not serve, and that may have the last copy of records.",
-		"Look at them with `ottla storage dump`, and remove them.")
+		"Look at their files with `ottla storage dump`, and remove them.")
 	BalanceDisksFull = Define(OfController, "balance_disks_full",
 		"Balancing cannot relieve a broker whose disks are beyond `ottla.balance.disk.max.percent`.",
 		"Lower the retention, enlarge the disks, or add a broker.")

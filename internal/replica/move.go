@@ -76,19 +76,22 @@ func (m *Manager) resumeMoves() error {
 	return m.saveMoves()
 }
 
-// Others returns the other replicas of a partition: those in the ISR, and the rest on brokers that are not fenced.
-func (m *Manager) Others(p *Partition) (inSync, behind []int32) {
+// Others returns the other replicas of a partition: those in the ISR, and the rest by whether their brokers run.
+// It leaves out the brokers that are not registered.
+func (m *Manager) Others(p *Partition) (inSync, behind, stopped []int32) {
 	img, s := m.image.Load(), p.current()
 	for _, id := range s.replicas {
 		switch broker := img.Broker(id); {
 		case id == p.node:
 		case slices.Contains(s.isr, id):
 			inSync = append(inSync, id)
-		case broker != nil && !broker.Fenced:
+		case broker != nil && broker.Fenced:
+			stopped = append(stopped, id)
+		case broker != nil:
 			behind = append(behind, id)
 		}
 	}
-	return inSync, behind
+	return inSync, behind, stopped
 }
 
 // ErrMoveChanged means that a copy is no longer wanted.

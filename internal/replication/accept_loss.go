@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"strings"
 	"sync"
 
 	"ottla/internal/health"
@@ -15,7 +16,7 @@ import (
 )
 
 // acceptedLoss records which offsets the repairs have given up under ottla.repair.accept.loss. With
-// that key, a leader gives up the records that no running replica has. Followers with the same damage
+// that key, a leader gives up the records that no replica has. Followers with the same damage
 // then repair their logs from the leader as usual.
 type acceptedLoss struct {
 	mu sync.Mutex
@@ -35,7 +36,7 @@ type lostRange struct {
 
 // errMayHaveRecords marks a fetch that failed without the other replica saying that it lacks the
 // records.
-var errMayHaveRecords = errors.New("it may have the records, so none are given up until it answers or is stopped")
+var errMayHaveRecords = errors.New("it may have the records")
 
 // findAllDamage reads all logs if loss is accepted. After a clean stop, damage is otherwise known
 // only when a consumer has stopped at it.
@@ -94,8 +95,12 @@ func (c *copier) logRepair(file string, offset int64) {
 	s, tp := c.service, c.partition.TopicPartition()
 	if len(c.givenUp) == 0 {
 		s.o.Log.Info("repaired a partition from another replica", "log", c.partition.Log().Path(), "offset", offset)
+		outcome := "were damaged or missing, and the log now has what another replica has"
+		if c.unlinked {
+			outcome = "were in a file that somebody has removed, so the node wrote them again"
+		}
 		if s.o.Repaired != nil {
-			s.o.Repaired(file, fmt.Sprintf("records from offset %d were damaged or missing, and were copied from another replica", offset))
+			s.o.Repaired(file, fmt.Sprintf("records from offset %d %s", offset, outcome))
 		}
 		return
 	}
@@ -112,8 +117,23 @@ func (c *copier) logRepair(file string, offset int64) {
 	}
 }
 
-// Warnings returns a finding for as long as the broker accepts loss.
+// Warnings returns the findings about repairs.
 func (s *Service) Warnings() []health.Finding {
+	found := s.lossWarnings()
+	if waits := s.repairWaits.Load(); waits != nil && *waits != nil {
+		found = append(found, health.Finding{
+			Code:    health.RepairWaits,
+			Node:    new(s.o.NodeID),
+			Message: fmt.Sprintf("broker %d cannot ask all other replicas for its damaged records, and gives up none until it can", s.o.NodeID),
+			Detail:  strings.ReplaceAll((*waits).Error(), "\n", "; "),
+			Remedy:  "start those brokers, with an empty disk if theirs is lost. With ACLs, give the brokers' user Read on the topic",
+		})
+	}
+	return found
+}
+
+// lossWarnings returns a finding for as long as the broker accepts loss.
+func (s *Service) lossWarnings() []health.Finding {
 	if !s.o.Config().Ottla.AcceptLoss {
 		return nil
 	}
@@ -136,7 +156,7 @@ func (s *Service) Warnings() []health.Finding {
 	}
 	damaged, _ := s.o.Storage.Damaged()
 	if !s.loss.allRead || damaged > 0 {
-		w.Remedy = "wait until it has read all its records and repaired its logs, then " + w.Remedy
+		w.Remedy = "only the leader of a partition gives records up, so use the setting there too. Wait until this broker has read all its records and repaired its logs, then " + w.Remedy
 	}
 	return []health.Finding{w}
 }

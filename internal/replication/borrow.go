@@ -33,7 +33,10 @@ func (c *copier) probe(offset int64) error {
 // otherwise given up.
 func (c *copier) borrow(offset int64, lastResort bool, use func([]byte) error) error {
 	errs := []error{fmt.Errorf("no other replica has offset %d", offset)}
-	inSync, behind := c.replicas.Others(c.partition)
+	inSync, behind, stopped := c.replicas.Others(c.partition)
+	for _, broker := range stopped {
+		errs = append(errs, fmt.Errorf("broker %d: %w: it is stopped", broker, errMayHaveRecords))
+	}
 	for i, broker := range slices.Concat(inSync, behind) {
 		got, err := c.fetchFrom(broker, offset)
 		if err == nil && i >= len(inSync) {
@@ -63,14 +66,21 @@ func lacksRecords(err error) bool {
 // leader epoch at their offsets. Such a replica may also have values whose tombstones this log has removed
 // since. Their keys would return, which is better only than a loss.
 func (c *copier) fitting(broker int32, got borrowed, lastResort bool) ([]byte, error) {
-	log, size := c.partition.Log(), 0
-	for b, rest, err := record.Next(got.batches); err == nil && log.EpochFits(b); b, rest, err = record.Next(rest) {
-		size += len(b)
-	}
-	if size == 0 || !lastResort && log.MissedRemoval(storage.CatchUp{Replica: broker, Offset: got.highWatermark}) {
+	log := c.partition.Log()
+	batches := leading(got.batches, log.EpochFits)
+	if len(batches) == 0 || !lastResort && log.MissedRemoval(storage.CatchUp{Replica: broker, Offset: got.highWatermark}) {
 		return nil, errUnfit
 	}
-	return got.batches[:size], nil
+	return batches, nil
+}
+
+// leading returns the batches before the first one that does not fit.
+func leading(batches []byte, fits func(record.Batch) bool) []byte {
+	size := 0
+	for b, rest, err := record.Next(batches); err == nil && fits(b); b, rest, err = record.Next(rest) {
+		size += len(b)
+	}
+	return batches[:size]
 }
 
 // borrowed is the answer of another replica.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ottla/internal/iosched"
+	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 	"ottla/internal/storage/logfile"
@@ -70,6 +71,7 @@ func (s *Service) repairs(m *replica.Manager) {
 	s.findAllDamage()
 	for xsync.Sleep(s.ctx, repairInterval) {
 		maps.DeleteFunc(failed, func(_ *storage.Log, r retry) bool { return s.o.Elapsed() > r.at+copyPause })
+		var waits error
 		for _, p := range m.WithDamage() {
 			log := p.Log()
 			offset, damaged := log.FirstDamage()
@@ -77,18 +79,21 @@ func (s *Service) repairs(m *replica.Manager) {
 				continue
 			}
 			c := copier{service: s, replicas: m, partition: p}
-			err := c.probe(offset)
-			if err != nil && !c.acceptsLoss() {
+			var err error
+			if _, c.unlinked = log.Unlinked(); !c.unlinked {
+				err = c.probe(offset)
+			}
+			if errors.Is(err, errMayHaveRecords) {
+				waits = err
+			}
+			if err != nil && !c.mayGiveUp(err) {
 				continue // copying is useless until a replica has the records
 			}
 			file := log.Path()
 			if ranges := log.Damaged(); len(ranges) > 0 {
 				file = ranges[0].File
 			}
-			if err == nil || c.mayGiveUp(err) {
-				err = c.run(log.DirID())
-			}
-			if err == nil {
+			if err = c.run(log.DirID()); err == nil {
 				s.o.Metrics.Repairs.Add(1)
 				c.logRepair(file, offset)
 			} else if s.ctx.Err() == nil {
@@ -97,6 +102,7 @@ func (s *Service) repairs(m *replica.Manager) {
 				s.o.Log.Error("cannot repair a partition", "log", log.Path(), "error", err, "next try in", pause)
 			}
 		}
+		s.repairWaits.Store(&waits)
 	}
 }
 
@@ -112,6 +118,8 @@ type copier struct {
 	// another replica. Each replica compacts by itself, so a mix of two logs could have a value without
 	// its tombstone.
 	borrowsAll bool
+	// unlinked is true if somebody has removed a file that the log has open. The copy then needs no other replica.
+	unlinked bool
 	// givenUp has the ranges for which the copy has no records (accept_loss.go).
 	givenUp []lostRange
 }
@@ -185,7 +193,12 @@ func (c *copier) fill(f *storage.Future, end int64) error {
 		c.borrowsAll = true
 		return f.Restart()
 	}
-	err := c.borrow(f.EndOffset(), c.acceptsLoss(), f.Fill)
+	err := c.borrow(f.EndOffset(), c.acceptsLoss(), func(batches []byte) error {
+		if !c.borrowsAll && end > f.EndOffset() { // the other replica may be wrong too, so it replaces nothing that is intact
+			batches = leading(batches, func(b record.Batch) bool { return b.BaseOffset() < end })
+		}
+		return f.Fill(batches)
+	})
 	if errors.Is(err, storage.ErrOtherBatches) && !c.borrowsAll {
 		c.borrowsAll = true
 		return f.Restart()

@@ -58,6 +58,8 @@ type Service struct {
 	running  sync.WaitGroup
 	stalled  atomic.Pointer[replica.Partition]
 	waits    atomic.Pointer[Waits]
+	// repairWaits has the error of a repair that could not ask all replicas in the last search, or a nil error.
+	repairWaits atomic.Pointer[error]
 
 	loss          acceptedLoss
 	proposals     proposals

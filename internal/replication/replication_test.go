@@ -168,7 +168,7 @@ func TestWhatAReplicaOutOfSyncSaysOfDamagedRecords(t *testing.T) {
 		"a shorter log":  {answer: refusal(protocol.OffsetOutOfRange), want: "lacks them"},
 		"a refusal":      {answer: refusal(protocol.NotLeaderOrFollower), want: "may have them"},
 		"no answer":      {want: "may have them"},
-		"stopped":        {fenced: true, want: "lacks them"},
+		"stopped":        {fenced: true, want: "may have them"},
 	} {
 		inBubble(t, func(x *fixture) {
 			x.Commit(&metadata.RegisterBrokerRecord{BrokerID: 2, BrokerEpoch: 10, Fenced: c.fenced})

@@ -151,7 +151,7 @@ var mutantEdits = []edit{
 	{file: "storage/manager.go", find: `m.forgetMoved()`, with: `if !mutant.Is("moved-folder-is-absent") { @ }`},
 	{file: "storage/logfile/evidence.go", find: `if v.Folders[key]`, with: `@ || mutant.Is("lost-folder-unnoticed")`},
 	{file: "storage/logfile/evidence.go", find: `!x.Clean && x.Outdated == nil`, with: `@, mutant.Is("start-needs-no-witness")`},
-	{file: "replication/borrow.go", find: `inSync, behind := c.replicas.Others(c.partition)`, with: `@; if mutant.Is("only-isr-asked") { behind = nil }`},
+	{file: "replication/borrow.go", find: `inSync, behind, stopped := c.replicas.Others(c.partition)`, with: `@; if mutant.Is("only-isr-asked") { behind = nil }`},
 	{file: "raft/covered.go", find: `if snap == nil`, with: `@ || mutant.Is("snapshot-covers-no-damage")`},
 	{file: "raft/recovery.go", find: `if other.supersedes(n.generation())`, with: `@ && !mutant.Is("old-voters-return")`},
 	{file: "controller/growth.go", find: `replicas = int(shape.ReplicationFactor)`, with: `@; if mutant.Is("configured-factor-lowered") { replicas = min(replicas, max(active, 1)) }`},
