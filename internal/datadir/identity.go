@@ -180,7 +180,8 @@ func checkIdentified(dirs []Dir, known *Dir) error {
 		file := filepath.Join(d.Path, "meta.properties")
 		if known != nil {
 			return fmt.Errorf("log dir %s holds data (%s), but %s is missing, so its owner is unknown. "+
-				"Put the file back, with version=1, node.id=%d, cluster.id=%s as in %s, and its own directory.id",
+				"Put the file back, with version=1, node.id=%d, cluster.id=%s as in %s, and its own directory.id. "+
+				"If the log dir is new, start the node once while it is empty, and move folders there afterwards",
 				d.Path, d.Holds(), file, known.Meta.NodeID, known.Meta.ClusterID, known.Path)
 		}
 		return fmt.Errorf("log dir %s holds data (%s), but %s is missing, so its owner is unknown. "+

@@ -60,7 +60,9 @@ the highest offset. It keeps a copy of the old metadata. Old voters are refused 
 
 func writeRecovery(w io.Writer, r *datadir.Recovery) {
 	fmt.Fprintf(w, "Node %d of cluster %s has the metadata up to epoch %d, offset %d.\n", r.NodeID, r.ClusterID, r.Epoch, r.Offset)
-	fmt.Fprintf(w, "It becomes the only voter, without the voters %v.\n", r.LostVoters)
+	if len(r.LostVoters) > 0 {
+		fmt.Fprintf(w, "It becomes the only voter, without the voters %v.\n", r.LostVoters)
+	}
 	fmt.Fprintf(w, "Partitions that it has in sync: %d. In sync on other brokers: %d.\n", r.Led, r.Elsewhere)
 	if r.Compared > 0 {
 		fmt.Fprintf(w, "That may be outdated, and the ends of the logs are unknown while their nodes are stopped. So the\n")
