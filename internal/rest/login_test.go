@@ -3,6 +3,7 @@ package rest_test
 import (
 	"encoding/base64"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 

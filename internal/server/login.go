@@ -141,7 +141,8 @@ func (c *conn) step(message []byte) (answer []byte, lifetime time.Duration, err 
 		return nil, 0, protocol.Errorf(protocol.SaslAuthenticationFailed, "Cannot change principals during re-authentication from %s: %s",
 			strings.Replace(c.principal, ":", ".", 1), strings.Replace(who.Principal, ":", ".", 1))
 	}
-	if c.identity.Store(who); c.listener.security.Revoked(who) { // during the exchange, when CloseRevoked could not know the user
+	c.identity.Store(who)
+	if c.listener.security.Revoked(who) { // during the exchange, when CloseRevoked could not know the user
 		return nil, 0, errRevoked
 	}
 	if err := c.countLogin(*who); err != nil {

@@ -208,6 +208,7 @@ func TestFiveBatches(t *testing.T) {
 // any sequence, because its records may have been deleted.
 func TestUnknownProducer(t *testing.T) {
 	o := newLogTest(t, nil)
+	o.write(1, record.BuilderOptions{})
 	if _, err := o.from(9, 5, 1234, 1); err != nil {
 		t.Fatal(err)
 	}
