@@ -1,8 +1,11 @@
 package broker
 
 import (
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,7 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/group"
+	"ottla/internal/record"
 	"ottla/internal/txn"
+	"ottla/internal/vfs"
 )
 
 const acceptLoss = "ottla.repair.accept.loss=true"
@@ -77,19 +82,48 @@ func TestLeaderGivesUpOnlyWhatNoReplicaHas(t *testing.T) {
 
 func TestNothingIsGivenUpWhileAReplicaIsStopped(t *testing.T) {
 	t.Parallel()
-	onReplicas(t, []int32{1, 2}, func(t *testing.T, r *replicaSet) {
+	for diskIsLost, want := range map[bool][]string{false: {"first", "second", "third"}, true: {"first", "third"}} {
+		onReplicas(t, []int32{1, 2}, func(_ *testing.T, r *replicaSet) {
+			for _, value := range []string{"first", "second", "third"} {
+				r.write(value)
+			}
+			r.stop(2)
+			r.awaitISR(1)
+			r.rot(1, "t-0", "second")
+			r.on(1).Log().Recheck(1, 1<<20)
+			r.await("the finding", func() bool { return r.warns(1, "repair_waits") })
+			if diskIsLost {
+				r.setDisk(2, vfs.NewMem())
+			}
+			r.start(2)
+			r.awaitValues(1, want...)
+			r.awaitISR(1, 2)
+			r.await("the end of the finding", func() bool { return !r.warns(1, "repair_waits") })
+		}, acceptLoss, "min.insync.replicas=1")
+	}
+}
+
+func TestRepairReplacesNoIntactBatch(t *testing.T) {
+	t.Parallel()
+	onReplicas(t, []int32{1, 2}, func(_ *testing.T, r *replicaSet) {
 		for _, value := range []string{"first", "second", "third"} {
 			r.write(value)
 		}
 		r.stop(2)
-		r.awaitISR(1)
+		w, name := r.world(2), "/data/t-0/00000000000000000000.log"
+		content, err := vfs.ReadFile(w.mem, name)
+		w.must(err)
+		content = bytes.Replace(content, []byte("third"), []byte("wrong"), 1)
+		for b, rest, err := record.Next(content); err == nil; b, rest, err = record.Next(rest) {
+			binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
+		}
+		w.must(vfs.WriteFileAtomic(w.mem, name, content, 0o644))
+		r.start(2)
+		r.awaitISR(1, 2)
 		r.rot(1, "t-0", "second")
 		r.on(1).Log().Recheck(1, 1<<20)
-		r.await("the finding", func() bool { return r.warns(1, "repair_waits") })
-		r.start(2)
 		r.awaitValues(1, "first", "second", "third")
-		r.await("the end of the finding", func() bool { return !r.warns(1, "repair_waits") })
-	}, acceptLoss, "min.insync.replicas=1")
+	})
 }
 
 func TestSegmentThatIsRemovedWhileOpenIsWrittenAgain(t *testing.T) {

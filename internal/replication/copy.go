@@ -2,6 +2,7 @@ package replication
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"time"
 
@@ -84,7 +85,7 @@ func (s *Service) repairs(m *replica.Manager) {
 				err = c.probe(offset)
 			}
 			if errors.Is(err, errMayHaveRecords) {
-				waits = err
+				waits = fmt.Errorf("%s: %w", log.Path(), err)
 			}
 			if err != nil && !c.mayGiveUp(err) {
 				continue // copying is useless until a replica has the records
