@@ -103,7 +103,7 @@ func (o *order) wrongOffset(scan *logfile.Scanner) (why string) {
 	withoutGap, follows := o.next+int64(b.LastOffsetDelta())+1, b.NextOffset()
 	if next := o.following(scan, 1); next != nil {
 		follows = next.BaseOffset()
-	} else if o.reached == withoutGap {
+	} else if o.reached >= withoutGap {
 		follows = o.reached
 	}
 	if withoutGap <= follows && follows < b.NextOffset() {

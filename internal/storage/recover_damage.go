@@ -53,6 +53,9 @@ func (r *recovery) orderOf(s *segment) *order {
 	if s == l.active() {
 		o.reached = r.known
 	}
+	if lacking := inSegment(r.lacking, s); len(lacking) > 0 {
+		o.reached = max(o.reached, lacking[0].BaseOffset())
+	}
 	return o
 }
 
