@@ -6,7 +6,7 @@ import (
 	"ottla/internal/record"
 )
 
-// maxSkipped limits the empty batches that one call of SkipEmpty passes.
+// maxSkipped limits the empty batches that one call of SkipEmpty or FirstRecord passes.
 const maxSkipped = 10_000
 
 // SkipEmpty narrows the range of a consumer's Read. Compaction leaves batches without records (see

@@ -7,14 +7,9 @@ import (
 	"ottla/internal/record"
 )
 
-// The limits of FirstRecord.
-const (
-	// headBytes is the size of the part of an uncompressed batch that contains the
-	// fixed fields of its first record.
-	headBytes = record.HeaderLen + 32
-	// maxEmptyBatches is the maximum number of skipped batches without a record.
-	maxEmptyBatches = maxSkipped
-)
+// headBytes is the size of the part of an uncompressed batch that contains the
+// fixed fields of its first record.
+const headBytes = record.HeaderLen + 32
 
 // FirstRecord returns the first record with an offset in [from, upTo), or in
 // [StartOffset, upTo) if from is below the start. It returns false if there is none. It
@@ -34,7 +29,7 @@ func (l *Log) FirstRecord(from, upTo int64) (TimestampOffset, bool, error) {
 }
 
 func (l *Log) firstRecord(from, upTo int64) (TimestampOffset, bool, error) {
-	for range maxEmptyBatches {
+	for range maxSkipped {
 		slice, _, err := l.readChecked(iosched.Read, from, upTo, 1, true, checkForeign)
 		if err != nil || slice.Len() == 0 {
 			return TimestampOffset{}, false, err
@@ -46,7 +41,7 @@ func (l *Log) firstRecord(from, upTo int64) (TimestampOffset, bool, error) {
 		}
 		from = next
 	}
-	return TimestampOffset{}, false, fmt.Errorf("%s: no record in %d batches before offset %d", l.path, maxEmptyBatches, from)
+	return TimestampOffset{}, false, fmt.Errorf("%s: no record in %d batches before offset %d", l.path, maxSkipped, from)
 }
 
 // firstOf searches the single batch of a slice. next is the offset after it.

@@ -238,20 +238,18 @@ func (l *Log) rebuildIndexes(s *segment) error {
 	s.resetIndexes(false)
 	s.wrongTimes = false
 	c := l.config.Load()
-	err := l.walkValid(s, func(scan *logfile.Scanner) bool {
+	err := l.walkValid(s, func(scan *logfile.Scanner) error {
 		s.note(scan.Header, scan.Pos, c.IndexIntervalBytes, c.SegmentIndexBytes)
-		return true
+		return nil
 	})
 	if err != nil {
 		return err
 	}
 	s.finish()
-	for _, x := range []*logfile.Index{&s.offsets.Index, &s.times.Index} {
-		if err := x.Replace(); err != nil {
-			return err
-		}
+	if err := s.offsets.Replace(); err != nil {
+		return err
 	}
-	return nil
+	return s.times.Replace()
 }
 
 // createIndexes creates missing index files, because every segment of Kafka has them.

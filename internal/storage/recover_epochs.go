@@ -69,19 +69,21 @@ func (r *recovery) headers(s *segment, upTo int64) error {
 	if s.base >= upTo {
 		return nil
 	}
-	return r.log.walkValid(s, func(scan *logfile.Scanner) bool {
+	return r.log.walkValid(s, func(scan *logfile.Scanner) error {
 		b := scan.Header
 		if b.BaseOffset() < upTo {
 			r.log.epochs.AssignNewer(b.LeaderEpoch(), b.BaseOffset())
 		}
-		return b.NextOffset() < upTo
+		if b.NextOffset() >= upTo {
+			return errStopWalk
+		}
+		return nil
 	})
 }
 
-// walkValid visits the batch headers of a segment that the scan does not cover,
-// until visit returns false. It skips damage; a later read of the damage determines
-// its extent.
-func (l *Log) walkValid(s *segment, visit func(*logfile.Scanner) bool) error {
+// walkValid visits the batch headers of a segment that the scan does not cover, until visit returns
+// errStopWalk. It skips damage; a later read of the damage determines its extent.
+func (l *Log) walkValid(s *segment, visit func(*logfile.Scanner) error) error {
 	h, err := s.file.Acquire()
 	if err != nil {
 		return err
@@ -90,12 +92,7 @@ func (l *Log) walkValid(s *segment, visit func(*logfile.Scanner) bool) error {
 	buf := l.env.scan.Get().(*[]byte)
 	defer l.env.scan.Put(buf)
 	var bad error
-	err = l.newOrder(s, h).walk(*buf, func(scan *logfile.Scanner) error {
-		if !visit(scan) {
-			return errStopWalk
-		}
-		return nil
-	}, func(d Damage) {
+	err = l.newOrder(s, h).walk(*buf, visit, func(d Damage) {
 		if !l.keepsDamage() {
 			bad = cmp.Or[error](bad, d.error())
 		}

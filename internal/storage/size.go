@@ -2,11 +2,8 @@ package storage
 
 // SizeFrom returns the bytes of BytesFrom, at most from the local start on. It returns 0 for a closed log.
 func (l *Log) SizeFrom(offset int64) (bytes int64) {
-	l.mu.Lock()
-	offset, err := max(offset, l.localStart()), l.usable()
-	l.mu.Unlock()
-	if err == nil {
-		bytes, _ = l.BytesFrom(offset)
+	if l.isUsable() {
+		bytes, _ = l.BytesFrom(max(offset, l.LocalStartOffset()))
 	}
 	return bytes
 }

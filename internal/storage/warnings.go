@@ -20,8 +20,10 @@ func (m *Manager) Warnings(node int32, configured []string) []health.Finding {
 		_, err := m.Usage(dir)
 		warnings = append(warnings, usageWarnings(node, dir.Path, err)...)
 	}
-	return slices.Concat(warnings, journalWarnings(node, m.KeptJournals()), brokenWarnings(node, m.Broken()), m.damageWarnings(node),
-		uncleanableWarnings(node, m.Uncleanable()), m.noCleanerWarnings(node), strayWarnings(node, m.Strays()))
+	broken := failureWarnings(health.PartitionsDamaged, node, "does not serve partitions whose folders are damaged", m.Broken())
+	uncleanable := failureWarnings(health.CompactionFailed, node, "cannot compact partitions, so they grow and keep deleted values", m.Uncleanable())
+	return slices.Concat(warnings, journalWarnings(node, m.KeptJournals()), broken, m.damageWarnings(node),
+		uncleanable, m.noCleanerWarnings(node), strayWarnings(node, m.Strays()))
 }
 
 // strayWarnings names the folders that were set aside. Nothing else would free their space.
@@ -83,16 +85,16 @@ func journalWarnings(node int32, kept []string) []health.Finding {
 	}}
 }
 
-// brokenWarnings names the partitions whose folder was not opened. The metadata may still show a leader.
-func brokenWarnings(node int32, broken map[TopicPartition]error) []health.Finding {
+// failureWarnings names the partitions that need a repair by hand. The metadata may still show a leader.
+func failureWarnings(code health.Code, node int32, result string, failed map[TopicPartition]error) []health.Finding {
 	w := health.Finding{
-		Code:    health.PartitionsDamaged,
+		Code:    code,
 		Node:    &node,
-		Message: fmt.Sprintf("broker %d does not serve partitions whose folders are damaged", node),
-		Remedy:  repairRemedy,
+		Message: fmt.Sprintf("broker %d %s", node, result),
+		Remedy:  "stop the node, repair what 'ottla storage verify' and the log name, and start it again",
 	}
-	for tp, err := range broken {
-		w.Topics, w.Detail = append(w.Topics, tp.Topic), max(w.Detail, err.Error())
+	for tp, err := range failed {
+		w.Topics, w.Detail = append(w.Topics, tp.Topic), max(w.Detail, fmt.Sprintf("%s-%d: %v", tp.Topic, tp.Partition, err))
 	}
 	return w.IfAnyTopic()
 }
@@ -115,8 +117,6 @@ func (m *Manager) damageWarnings(node int32) []health.Finding {
 	return w.IfAnyTopic()
 }
 
-const repairRemedy = "stop the node, repair what 'ottla storage verify' and the log name, and start it again"
-
 // noCleanerWarnings names the topics whose max.compaction.lag.ms no thread will keep.
 func (m *Manager) noCleanerWarnings(node int32) []health.Finding {
 	if m.cleaner.threadCount() > 0 || m.options.manual {
@@ -132,19 +132,6 @@ func (m *Manager) noCleanerWarnings(node int32) []health.Finding {
 		if c := l.config.Load(); c.Compact && c.MaxCompactionLagMs != math.MaxInt64 {
 			w.Topics = append(w.Topics, l.TP().Topic)
 		}
-	}
-	return w.IfAnyTopic()
-}
-
-func uncleanableWarnings(node int32, failed map[TopicPartition]error) []health.Finding {
-	w := health.Finding{
-		Code:    health.CompactionFailed,
-		Node:    &node,
-		Message: fmt.Sprintf("broker %d cannot compact partitions, so they grow and keep deleted values", node),
-		Remedy:  repairRemedy,
-	}
-	for tp, err := range failed {
-		w.Topics, w.Detail = append(w.Topics, tp.Topic), max(w.Detail, fmt.Sprintf("%s-%d: %v", tp.Topic, tp.Partition, err))
 	}
 	return w.IfAnyTopic()
 }
