@@ -157,6 +157,8 @@ func (l *Log) addDamage(s *segment, d Damage) {
 	}
 	s.holes.Store(new(mergeSpans(holes)))
 	l.join(damagedLogs)
+	l.dir.unrecorded.Store(true)
+	l.env.noteFlush() // that wakes recordNew
 }
 
 // damageAt returns the damaged range that contains an offset, and the first range

@@ -51,7 +51,7 @@ type dir struct {
 	deleting atomic.Int32
 	// sequence is that of the inventory, for the other dirs.
 	sequence atomic.Int64
-	// unrecorded is true if a log has got its folder, or was compacted, since recordNew last ran.
+	// unrecorded is true if a log has got its folder, was compacted or was found damaged since recordNew last ran.
 	unrecorded atomic.Bool
 	// tell is called once, under mu, when the dir fails. It must not wait.
 	tell func(error)

@@ -122,7 +122,7 @@ func (d *dir) recordLogs() error {
 	return d.writeInventory(changes, v.Files)
 }
 
-// recordNew records the logs that have got their folders, or were compacted, since the last call.
+// recordNew records the logs that have got their folders, were compacted or were found damaged since the last call.
 func (d *dir) recordNew() error {
 	if !d.unrecorded.Swap(false) {
 		return nil

@@ -22,6 +22,9 @@ func (l *Log) entry() (logfile.LogEntry, bool) {
 	if s := l.active(); s.size > 0 && s.maxKnown && s.max.Offset < l.point {
 		e.Newest = s.max
 	}
+	if offset, ok := l.firstDamage(); ok {
+		e.Damaged = offset + 1
+	}
 	if len(l.damage) == 0 && !slices.ContainsFunc(l.segments, func(s *segment) bool { return s.unchecked || s.wrongTimes }) {
 		e.Segments = l.hashSegments()
 	}

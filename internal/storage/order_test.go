@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -39,6 +40,32 @@ func TestFlipInAHeaderCostsOnlyItsBatch(t *testing.T) {
 					broken.m.abandon()
 				}
 			}
+		}
+	}
+}
+
+// The flips hit a record in a closed segment, which no start scans, and the leader epoch of the last batch,
+// which a later epoch makes plausible.
+func TestRestartDoesNotHideKnownDamage(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		for _, flip := range []struct{ offset, at int64 }{{20, 70}, {59, 15}} {
+			o, batches := damaged(t)
+			o.SetHighWatermark(60)
+			o.down(true)
+			base := flip.offset / 17 * 17
+			flipBit(t, o.mem, folderPath+"/"+logfile.SegmentName(base, logfile.LogSuffix), (flip.offset-base)*int64(len(batches[0]))+flip.at, 2)
+			must(0, o.up())(t)
+			o.Recheck(flip.offset, 1)
+			for start := range int32(3) {
+				if at, known := o.FirstDamage(); !known || at != flip.offset {
+					t.Fatalf("clean %t, batch %d, start %d: the damage is %+v", clean, flip.offset, start, o.Damaged())
+				}
+				must(o.AppendAsLeader(batch(t, 1, record.BuilderOptions{}, "value"), AppendOptions{LeaderEpoch: 9 + start}))(t)
+				must(0, errors.Join(o.Flush(), o.dir.recordNew()))(t)
+				o.down(clean)
+				must(0, o.up())(t)
+			}
+			o.m.abandon()
 		}
 	}
 }

@@ -144,6 +144,7 @@ func (l *Log) load(x logfile.Expected, nameless bool) error {
 		return err
 	}
 	r.compareSegments()
+	r.recheckDamage()
 	l.ownFrom = l.end
 	return l.loadRemovals(r.folder)
 }

@@ -176,6 +176,15 @@ func (r *recovery) compareSegments() {
 	l.unsurveyed = !same && len(l.segments) > 1 || l.active().lostAborts()
 }
 
+// recheckDamage reads the first damage that the last run knew, so that a restart does not hide it. The
+// inventory has the leader epochs from before the damage, so they count as those of this process do.
+func (r *recovery) recheckDamage() {
+	if l, e := r.log, r.expected.Entry; e != nil && e.Damaged > l.localStart() {
+		l.ownFrom = e.Damaged - 1
+		l.Recheck(l.ownFrom, 1)
+	}
+}
+
 // indexRebuilt reports the indexes of a segment that had to be built again, if the inventory shows that
 // they were durable.
 func (r *recovery) indexRebuilt(s *segment) {

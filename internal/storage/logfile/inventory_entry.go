@@ -8,9 +8,8 @@ import (
 // LogEntry is what the inventory knows of one log. It has only what the batches cannot show, and what
 // tells where to look: everything else is checked against the batches.
 //
-// It is encoded as the topic id with its length, and then varints: Start, End, Cleaned, CompactedBelow,
-// CompactedBytes, Newest, Segments, GapsKnown, and the three lists, each as its length and its pairs.
-// Scrubbed follows unless it is 0.
+// It is encoded as the topic id with its length, and then varints in the order of the fields. A list is its
+// length and its pairs. An entry of 0.8.0 ends after Epochs.
 type LogEntry struct {
 	TopicID [16]byte
 	// Start is the log start offset. The log has no gap from there to End, except for Gaps and evicted records.
@@ -39,6 +38,8 @@ type LogEntry struct {
 	Scrubbed int64
 	// Last identifies the last segment, because no batch names its partition.
 	Last SegmentID
+	// Damaged is 1 more than the first offset that is known to be unreadable, or 0.
+	Damaged int64
 }
 
 // SegmentID is the base offset of a segment and the CRC of its first batch. A CRC of 0 is unknown.
@@ -62,7 +63,7 @@ func (e *LogEntry) Append(b []byte) []byte {
 	for _, x := range e.Epochs {
 		b = appendVarints(b, int64(x.Epoch), x.Start)
 	}
-	return appendVarints(b, e.Scrubbed, e.Last.Base, e.Last.CRC)
+	return appendVarints(b, e.Scrubbed, e.Last.Base, e.Last.CRC, e.Damaged)
 }
 
 // Entry returns the entry of a log, or nil if there is none.
@@ -84,7 +85,7 @@ func (v *Inventory) Entry(key PartitionKey) *LogEntry {
 		e.Epochs = append(e.Epochs, EpochEntry{int32(r.next()), r.next()})
 	}
 	if len(r.rest) > 0 {
-		e.Scrubbed, e.Last = r.next(), SegmentID{r.next(), r.next()}
+		e.Scrubbed, e.Last, e.Damaged = r.next(), SegmentID{r.next(), r.next()}, r.next()
 	}
 	if r.failed {
 		return nil
