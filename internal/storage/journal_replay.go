@@ -207,7 +207,7 @@ func (d *dir) finishReplay() error {
 	for _, l := range d.manager.list(d) {
 		logs[l.key()] = l
 		damaged = damaged || slices.ContainsFunc(l.damage, func(x Damage) bool { return x.To > d.points[l.key()] })
-		if p.journal.Has(l.key()) || l.needsFlush() && l.flushState.flushed < l.end { // keepJournal saves the flushed offsets of all logs
+		if p.journal.Has(l.key()) || l.flushState.flushed < l.end { // keepJournal saves the flushed offsets of all logs
 			d.flusher.add(l)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/internal/config"
 	"ottla/internal/storage/inspect"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/testkit/race"
@@ -175,6 +176,17 @@ func TestReplayBehindATornSector(t *testing.T) {
 				back.want(0, "a", "b")
 			})
 		})
+	}
+}
+
+// A start that keeps the journal rewrites the flushed offsets, and must not lose that of any log.
+func TestReplayFlushesALogThatLeavesThatToTheKernel(t *testing.T) {
+	r := newJournalRig(t, 2)
+	r.round("older")
+	r.create(2)
+	back := r.kill(func(o *Options) { o.Durability = config.PageCache })
+	if l := back.log(2); l.FlushedOffset() != l.EndOffset() {
+		t.Errorf("%d of %d offsets are flushed", l.FlushedOffset(), l.EndOffset())
 	}
 }
 
