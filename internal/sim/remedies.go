@@ -3,6 +3,8 @@ package sim
 import (
 	"cmp"
 	"context"
+	"errors"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"ottla/internal/datadir"
 	"ottla/internal/health"
 	"ottla/internal/sim/plan"
+	"ottla/internal/storage/logfile"
 )
 
 const (
@@ -33,6 +36,7 @@ type remedy struct {
 // remedies are in the order in which the operator tries them. It knows only what health and the nodes say.
 var remedies = []remedy{
 	{"move-metadata", "has replaced the quorum of this node", func(_ *world, m *machine) { m.restartAfter(m.loseMetadata) }},
+	{"give-up-journal", "rename " + logfile.JournalNeededFile, func(_ *world, m *machine) { m.restartAfter(m.giveUpJournals) }},
 	{"recover-quorum", "run 'ottla quorum recover'", (*world).recoverOnBest},
 	{"end-accept-loss", "Restart it without " + acceptLossKey, func(_ *world, m *machine) { m.restartAfter(func() { delete(m.own, acceptLossKey) }) }},
 	{"elect-unclean", "ottla cluster elect --unclean", (*world).electUnclean},
@@ -118,6 +122,20 @@ func (m *machine) restartAfter(work func()) {
 	m.halt(plan.Operation{Kind: plan.Stop})
 	work()
 	m.resume()
+}
+
+// giveUpJournals renames the marker in each log dir that has lost its journal.
+func (m *machine) giveUpJournals() {
+	m.disk.mem = m.copyDisk()
+	for _, dir := range m.logDirs() {
+		state, err := logfile.ReadJournalState(m.disk.mem, dir)
+		if err == nil && state.Missing() {
+			err = errors.Join(m.disk.mem.Rename(path.Join(dir, logfile.JournalNeededFile), path.Join(dir, logfile.RecordsLostFile)), m.disk.mem.SyncDir(dir))
+		}
+		if err != nil {
+			m.fail("operator", "%v", err)
+		}
+	}
 }
 
 // electUnclean is 'ottla cluster elect --unclean --execute'.
