@@ -103,27 +103,52 @@ func TestNothingIsGivenUpWhileAReplicaIsStopped(t *testing.T) {
 	}
 }
 
+// repairFromAWrongReplica damages the second record on broker 1, while broker 2 has another third record.
+func (r *replicaSet) repairFromAWrongReplica(policy string) {
+	for _, value := range []string{"first", "second", "third"} {
+		r.write(value)
+	}
+	r.configure(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", policy)
+	r.stop(2)
+	w, name := r.world(2), "/data/t-0/00000000000000000000.log"
+	content, err := vfs.ReadFile(w.mem, name)
+	w.must(err)
+	content = bytes.Replace(content, []byte("third"), []byte("wrong"), 1)
+	for b, rest, err := record.Next(content); err == nil; b, rest, err = record.Next(rest) {
+		binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
+	}
+	w.must(vfs.WriteFileAtomic(w.mem, name, content, 0o644))
+	r.start(2)
+	r.awaitISR(1, 2)
+	r.rot(1, "t-0", "second")
+	r.on(1).Log().Recheck(1, 1<<20)
+	r.await("the repair", func() bool { return r.warns(1, "files_repaired") })
+}
+
 func TestRepairReplacesNoIntactBatch(t *testing.T) {
 	t.Parallel()
-	onReplicas(t, []int32{1, 2}, func(_ *testing.T, r *replicaSet) {
-		for _, value := range []string{"first", "second", "third"} {
-			r.write(value)
-		}
-		r.stop(2)
-		w, name := r.world(2), "/data/t-0/00000000000000000000.log"
-		content, err := vfs.ReadFile(w.mem, name)
-		w.must(err)
-		content = bytes.Replace(content, []byte("third"), []byte("wrong"), 1)
-		for b, rest, err := record.Next(content); err == nil; b, rest, err = record.Next(rest) {
-			binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
-		}
-		w.must(vfs.WriteFileAtomic(w.mem, name, content, 0o644))
-		r.start(2)
-		r.awaitISR(1, 2)
-		r.rot(1, "t-0", "second")
-		r.on(1).Log().Recheck(1, 1<<20)
+	onReplicas(t, []int32{1, 2}, func(t *testing.T, r *replicaSet) {
+		r.repairFromAWrongReplica("delete")
 		r.awaitValues(1, "first", "second", "third")
+		if r.warns(1, "stray_folders") {
+			t.Error("the old folder is kept")
+		}
 	})
+}
+
+func TestRepairOfACompactedLogKeepsWhatItReplaces(t *testing.T) {
+	t.Parallel()
+	onReplicas(t, []int32{1, 2}, func(t *testing.T, r *replicaSet) {
+		r.repairFromAWrongReplica("compact")
+		r.letPass(5 * time.Minute)
+		strays := r.nodes[1].storage.Strays()
+		if len(strays) != 1 {
+			t.Fatalf("the kept folders are %v", strays)
+		}
+		if content, err := vfs.ReadFile(r.world(1).mem, filepath.Join(strays[0], "00000000000000000000.log")); !bytes.Contains(content, []byte("third")) {
+			t.Errorf("the intact record is gone: %v", err)
+		}
+	}, "log.cleaner.enable=false")
 }
 
 func TestSegmentThatIsRemovedWhileOpenIsWrittenAgain(t *testing.T) {
@@ -139,7 +164,7 @@ func TestSegmentThatIsRemovedWhileOpenIsWrittenAgain(t *testing.T) {
 		r.start(1)
 		r.awaitISR(1)
 		r.awaitValues(1, "first", "second")
-	}, "min.insync.replicas=1")
+	}, "min.insync.replicas=1", "ottla.scrub.interval.ms=0")
 }
 
 // Broker 2 cannot fetch past the damage that nobody can repair, and so never gets in sync.

@@ -79,9 +79,9 @@ func (s *Service) repairs(m *replica.Manager) {
 			if !damaged || s.o.Elapsed() < failed[log].at || p.Move() != nil {
 				continue
 			}
-			c := copier{service: s, replicas: m, partition: p}
+			c := copier{service: s, replicas: m, partition: p, unlinked: !log.CheckLinked()}
 			var err error
-			if _, c.unlinked = log.Unlinked(); !c.unlinked {
+			if !c.unlinked {
 				err = c.probe(offset)
 			}
 			if errors.Is(err, errMayHaveRecords) {
@@ -163,6 +163,7 @@ func (c *copier) catchUp(f *storage.Future) error {
 			goal = c.partition.Log().EndOffset()
 		}
 		if c.borrowsAll && f.EndOffset() < goal && c.borrow(f.EndOffset(), false, f.Fill) == nil {
+			f.KeepSource()
 			continue
 		}
 		n, err := f.Copy(goal)

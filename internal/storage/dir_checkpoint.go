@@ -34,10 +34,15 @@ func (d *dir) writeHighWatermarks() error {
 	return d.write(logfile.HighWatermarksFile, &d.highWatermarks, func(l *Log) (int64, bool) { return l.hw, true })
 }
 
-// refreshHighWatermarks calls writeHighWatermarks, unless no log of the dir has changed.
+// refreshHighWatermarks calls writeHighWatermarks, unless no log of the dir has changed. It also checks
+// that the logs with new records still have their files, because the scrubber may take minutes to get there.
 func (d *dir) refreshHighWatermarks() error {
-	if len(d.subset(changedLogs)) == 0 {
+	logs := d.subset(changedLogs)
+	if len(logs) == 0 {
 		return nil
+	}
+	for _, l := range logs {
+		l.CheckLinked()
 	}
 	return d.writeHighWatermarks()
 }

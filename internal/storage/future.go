@@ -42,6 +42,8 @@ type Future struct {
 	filledTo int64
 	// keptTo is the end of the last damaged range whose bytes GiveUp has kept.
 	keptTo int64
+	// fate is what becomes of the source's folder.
+	fate fate
 	// unflushed is the number of bytes copied since the last flush.
 	unflushed int
 	buf       []byte
@@ -72,7 +74,7 @@ func (m *Manager) NewFuture(l *Log, dirID [16]byte) (*Future, error) {
 		return nil, fmt.Errorf("%w: a copy of %s", ErrExists, l.name())
 	}
 	// A dir of its own keeps the copy out of the checkpoints.
-	f := &Future{source: l, dir: d, copy: newLog(&dir{env: m.env, path: d.path, disk: d.disk}, l.TP(), d.retiredPath(l.TP(), logfile.FutureDirSuffix), l.Config())}
+	f := &Future{source: l, dir: d, fate: replaced, copy: newLog(&dir{env: m.env, path: d.path, disk: d.disk}, l.TP(), d.retiredPath(l.TP(), logfile.FutureDirSuffix), l.Config())}
 	if _, err = f.copy.makeFolder(); err == nil {
 		err = f.copy.load(logfile.Expected{Start: l.LocalStartOffset()}, false)
 	}
@@ -141,6 +143,10 @@ func (f *Future) Compacted() bool {
 	c := f.source.config.Load()
 	return c.Compact && !c.Remote.Enable
 }
+
+// KeepSource lets Promote keep the whole old folder as …-stray. That is for a copy in which another replica's
+// batches replace intact ones, because that replica may be the wrong one.
+func (f *Future) KeepSource() { f.fate = stray }
 
 // Restart empties the copy.
 func (f *Future) Restart() error { return f.restartAt(f.source.LocalStartOffset()) }
@@ -367,7 +373,7 @@ func (f *Future) listStart(listed bool) {
 // swap renames the old folder to …-delete, gives the copy the partition's name, and opens it.
 func (f *Future) swap() (*Log, error) {
 	old := f.source
-	items, err := old.retireFolder(replaced)
+	items, err := old.retireFolder(f.fate)
 	if err != nil {
 		return nil, err
 	}

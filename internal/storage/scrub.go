@@ -105,9 +105,7 @@ func (s *scrubber) dirSize() float64 {
 		s.size, s.sizeSteps = 0, len(logs)/sizesPerStep
 		for _, l := range logs {
 			s.size += float64(l.Size())
-			if offset, ok := l.Unlinked(); ok {
-				l.noteUnreadable(offset, l.currentGeneration(), fs.ErrNotExist)
-			}
+			l.CheckLinked()
 		}
 	}
 	return s.size
@@ -141,31 +139,31 @@ func (l *Log) scrub(from, upTo int64, maxBytes int) (next int64, bytes int) {
 	from = max(from, l.LocalStartOffset())
 	slice, p, _ := l.readChecked(iosched.Scrub, from, upTo, maxBytes, true, checkAll)
 	defer slice.Release()
-	if slice.Len() > 0 {
-		if _, unlinked := l.Unlinked(); !unlinked {
-			l.mu.Lock()
-			if at := l.unreadable; at != nil && from <= *at && *at < p.checked {
-				l.unreadable = nil // the error has passed
-			}
-			l.mu.Unlock()
-		}
-		return max(from+1, p.checked), slice.Len()
+	if slice.Len() == 0 {
+		return l.nextBase(from), 0
 	}
-	return l.nextBase(from), 0
+	linked := l.CheckLinked()
+	l.mu.Lock()
+	if at := l.unreadable; linked && at != nil && from <= *at && *at < p.checked {
+		l.unreadable = nil // the error has passed
+	}
+	l.mu.Unlock()
+	return max(from+1, p.checked), slice.Len()
 }
 
-// Unlinked returns the first offset in a file that somebody has removed while it is open. Reads and appends
-// still succeed, but the next start would not find the records.
-func (l *Log) Unlinked() (offset int64, ok bool) {
+// CheckLinked returns false, and lets a repair begin, if somebody has removed a file that is open. Reads
+// and appends still succeed, but the next start would not find the records.
+func (l *Log) CheckLinked() bool {
 	l.reshaping.Lock() // compaction renames files
 	defer l.reshaping.Unlock()
 	l.mu.Lock()
-	segments, start := l.segments, l.localStart()
+	segments, start, generation := l.segments, l.localStart(), l.generation
 	l.mu.Unlock()
-	if i := slices.IndexFunc(segments, func(s *segment) bool { return s.file.Unlinked() }); i >= 0 {
-		return max(segments[i].base, start), true
+	i := slices.IndexFunc(segments, func(s *segment) bool { return s.file.Unlinked() })
+	if i >= 0 {
+		l.noteUnreadable(max(segments[i].base, start), generation, fs.ErrNotExist)
 	}
-	return 0, false
+	return i < 0
 }
 
 // nextBase returns the base of the first segment that begins above an offset, or math.MaxInt64 if there
