@@ -45,8 +45,9 @@ and each of the node's partitions must keep a leader and min.insync.replicas. Al
 running nodes must answer, but the node that you want to stop need not.
 
 A risk that will not go away by itself, such as a topic with one replica, is only a warning.
-Read the warnings before you wipe a disk. Each finding ends with a code, which you can look
-up in docs/findings.md.`,
+The first line then says that a stop interrupts the service, but the command succeeds, because
+waiting would not help. Read the warnings before you wipe a disk. Each finding ends with a code,
+which you can look up in docs/findings.md.`,
 		Args:    usageArgs(cobra.NoArgs),
 		Example: example("ottla cluster health\nottla cluster health --node 2 --wait"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -111,21 +112,13 @@ func (h *healthCheck) check(ctx context.Context) (_ health.Report, err error) {
 
 func (h *healthCheck) print(r health.Report) error {
 	result := struct {
+		Healthy bool  `json:"healthy"`
 		MayStop bool  `json:"may_stop"`
 		Node    int32 `json:"node"` // -1: any
 		health.Report
-	}{r.Err() == nil, h.node, r}
+	}{r.Err() == nil, r.Err() == nil && !r.Interrupts(), h.node, r}
 	err := h.app.Print(result, func(w io.Writer) {
-		switch {
-		case h.node == health.AnyNode && result.MayStop:
-			fmt.Fprintln(w, "The cluster is healthy: any one node may stop.")
-		case h.node == health.AnyNode:
-			fmt.Fprintln(w, "The cluster is not healthy.")
-		case result.MayStop:
-			fmt.Fprintf(w, "Node %d may stop.\n", h.node)
-		default:
-			fmt.Fprintf(w, "Node %d may not stop.\n", h.node)
-		}
+		fmt.Fprintln(w, verdictOf(r, h.node))
 		if r.Bucket != nil {
 			fmt.Fprintln(w, "bucket:", display.Bucket(r.Bucket))
 		}
@@ -133,10 +126,26 @@ func (h *healthCheck) print(r health.Report) error {
 		writeFindings(w, "warning:", r.Warnings)
 		writeNodeStates(w, r.Nodes)
 	})
-	if err == nil && !result.MayStop {
+	if err == nil && !result.Healthy {
 		return errItems
 	}
 	return err
+}
+
+func verdictOf(r health.Report, node int32) string {
+	switch whole := node == health.AnyNode; {
+	case r.Err() != nil && whole:
+		return "The cluster is not healthy."
+	case r.Err() != nil:
+		return fmt.Sprintf("Node %d may not stop.", node)
+	case r.Interrupts() && whole:
+		return "The cluster is healthy, but stopping a node interrupts its service."
+	case r.Interrupts():
+		return fmt.Sprintf("Node %d is in sync, but stopping it interrupts the cluster's service.", node)
+	case whole:
+		return "The cluster is healthy: any one node may stop."
+	}
+	return fmt.Sprintf("Node %d may stop.", node)
 }
 
 func writeNodeStates(w io.Writer, nodes []health.Node) {

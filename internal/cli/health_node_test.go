@@ -88,7 +88,7 @@ func TestHealthAndWaitsWithABrokerDown(t *testing.T) {
 	o := newOperator(t, cluster.Addrs()...)
 	o.want("topic create pair --replica-assignment 3:1 -c min.insync.replicas=2", "exit 0")
 	o.want("topic create _schemas --replica-assignment 3", "exit 0")
-	o.await("cluster health", `is healthy.* internal data \(_schemas\)\. Run 'ottla topic alter .* exit 0`)
+	o.await("cluster health", `is healthy, but stopping a node interrupts.* internal data \(_schemas\)\. Run 'ottla topic alter .* exit 0`)
 	o.want("cluster health --node 7", `no node 7 \[check_failed\] exit 1`)
 	o.want("quorum add 2", "voter already.* exit 0")
 	o.want("quorum remove 2", "exit 0")
@@ -96,7 +96,7 @@ func TestHealthAndWaitsWithABrokerDown(t *testing.T) {
 	for _, change := range []string{"add", "remove", "add"} {
 		o.want("quorum "+change+" 2 --timeout 1m", "exit 0")
 	}
-	o.want("cluster health --node 3 --wait-timeout 1m --format json", `"may_stop": true.* exit 0`)
+	o.want("cluster health --node 3 --wait-timeout 1m --format json", `"healthy": true, "may_stop": false.* exit 0`)
 
 	cluster.Kill(3)
 	o.want("cluster health --node 1 --wait-timeout 1ms", "Node 1 may not stop.* gave up.* exit 1")

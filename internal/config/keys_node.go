@@ -47,7 +47,8 @@ var nodeKeys = []Key{
 			"automatically.",
 		atLeast(1), used),
 	key("default.replication.factor", Int, "1",
-		"Number of replicas of a topic whose creator does not set it.",
+		"Number of replicas of a topic whose creator does not set it. If this key is not set either, the topic gets "+
+			"[three, or one on each broker](replication.md#keep-every-acknowledged-record).",
 		used),
 	key("create.topic.policy.class.name", Class, null,
 		"Java class that may veto the creation of topics. Ottla cannot run Java classes and refuses to start with "+

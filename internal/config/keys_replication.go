@@ -8,7 +8,7 @@ const RackAwareReplicaSelector = "org.apache.kafka.common.replica.RackAwareRepli
 var replicationKeys = []Key{
 	key("min.insync.replicas", Int, "1",
 		"Number of in-sync replicas that a write with acks=all requires, for topics without their own "+
-			"value; with fewer, producers get NOT_ENOUGH_REPLICAS.",
+			"value; with fewer, producers get NOT_ENOUGH_REPLICAS. If it is not set, a new topic with three or more replicas requires 2.",
 		atLeast(1), clusterWide, used),
 	key("unclean.leader.election.enable", Boolean, "false",
 		"Whether a replica that has fallen behind may become leader when no other is left. This loses acknowledged "+

@@ -112,7 +112,7 @@ var topicKeys = []Key{
 		extension, used),
 	key(TargetReplicas, Int, null,
 		"The controller adds replicas up to this number as brokers join, and then deletes the key. "+
-			"An internal topic gets it if it starts with fewer than three replicas. `__ottla_tier` grows to three without it, "+
+			"A topic gets it if it starts with fewer than three replicas for lack of brokers. `__ottla_tier` grows to three without it, "+
 			"so there it stays to record a reassignment to fewer.",
 		between(1, 3), extension, used),
 	key(TargetMinISR, Int, null,

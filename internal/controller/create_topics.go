@@ -113,9 +113,13 @@ func createTopic(v *view, t *kmsg.CreateTopicsRequestTopic, mirror string) ([]me
 	if err := checkNewTopicName(v, t.Topic); err != nil {
 		return nil, none, err
 	}
+	t, ownMinISR := withSafeReplicas(v, t)
 	configs, configRecords, err := newTopicConfigs(v, t)
 	if err != nil {
 		return nil, none, err
+	}
+	if !ownMinISR { // no file of a tool lists it, so a tool that saw it would remove it
+		configRecords = append(configRecords, markSourceDefaults(t.Topic, []string{minISRKey})...)
 	}
 	partitions, err := newPartitions(v, likeTarget(v, t, configs))
 	if err != nil {

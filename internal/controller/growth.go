@@ -16,7 +16,7 @@ import (
 	"ottla/internal/xsync"
 )
 
-// An internal topic without a configured replication factor starts on the brokers that
+// A topic without a configured replication factor starts on the brokers that
 // exist, and grows. Two topic configs hold what it still lacks. Each is deleted when it is
 // reached, or when an operator decides otherwise.
 //
@@ -93,20 +93,39 @@ func (c *Controller) RunGrowth(ctx context.Context) {
 			return
 		case <-c.changed:
 		}
-		if _, active := c.Active(); !active {
+		if _, leads := c.Active(); !leads {
 			continue
 		}
-		img := c.Image()
-		for at, configs := range img.AllConfigs() {
-			if at.Type == metadata.ResourceTopic && (configs[config.TargetReplicas] != "" || configs[config.TargetMinISR] != "" || smallDurable(img, at.Name)) {
+		v := c.viewOfNodes()
+		brokers := len(slices.Collect(v.img.Brokers()))
+		for at, configs := range v.img.AllConfigs() {
+			if at.Type != metadata.ResourceTopic {
+				continue
+			}
+			hasTarget := configs[config.TargetReplicas] != "" || configs[config.TargetMinISR] != ""
+			if hasTarget && !v.waitsForBroker(at.Name, brokers) || smallDurable(v.img, at.Name) {
 				c.grow(ctx, at.Name)
 			}
-			if _, pending := configs[config.DurabilityPending]; pending && at.Type == metadata.ResourceTopic {
+			if _, pending := configs[config.DurabilityPending]; pending {
 				c.confirmDurability(ctx, at.Name)
 			}
 		}
 		xsync.Sleep(ctx, growthPause)
 	}
+}
+
+// waitsForBroker tells whether a topic lacks replicas, but has one on each registered broker. It needs no
+// decision then. In a cluster of two brokers, those of all topics would block the controller.
+func (v *view) waitsForBroker(topic string, brokers int) bool {
+	t := v.img.TopicByName(topic)
+	if t == nil {
+		return false
+	}
+	fewest := safeReplicas
+	for p := range t.Partitions() {
+		fewest = min(fewest, len(p.Replicas))
+	}
+	return brokers <= fewest && fewest < v.target(topic, config.TargetReplicas)
 }
 
 func (c *Controller) grow(ctx context.Context, topic string) {

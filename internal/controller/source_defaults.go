@@ -70,7 +70,7 @@ func takeOverSourceDefaults(v *view, topic string, ops []configOp) (records []me
 	origins, unmarked := v.img.Configs(metadata.ResourceConfigOrigins, topic), v.img.HasUnmarkedDefaults(topic)
 	for _, op := range ops {
 		switch deletes := op.op == kmsg.IncrementalAlterConfigOpDelete; {
-		case v.forMirror || !slices.Contains(config.Deleting, op.name):
+		case v.forMirror || origins[op.name] == "" && !slices.Contains(config.Deleting, op.name):
 		case origins[op.name] == "" && (deletes || !unmarked):
 		case deletes:
 			records = append(records, originRecord(topic, op.name, nil))

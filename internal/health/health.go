@@ -114,6 +114,13 @@ func (r Report) Err() error {
 	return errors.New(strings.Join(texts, "; "))
 }
 
+// Interrupts tells whether the stop would take data or the quorum offline, or refuse writes, although all is in sync.
+func (r Report) Interrupts() bool {
+	return slices.ContainsFunc(r.Warnings, func(f Finding) bool {
+		return f.Code == SingleReplica || f.Code == NoSpareReplica || f.Code == FewVoters
+	})
+}
+
 // WithoutTopics returns the report for a caller who may not know the names of topics.
 func (r Report) WithoutTopics() Report {
 	strip := func(findings []Finding) []Finding {

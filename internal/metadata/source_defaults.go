@@ -8,7 +8,8 @@ import (
 
 // The values of the configs of a ResourceConfigOrigins. Each has the name of a topic config.
 const (
-	// OriginSourceDefault marks a config that a mirror has copied from a default of the source's brokers.
+	// OriginSourceDefault marks a config that a mirror has copied from a default of the source's brokers, and
+	// the min.insync.replicas that the controller has given a new topic.
 	OriginSourceDefault = "source-default"
 	// OriginOwner replaces that mark when a client sets the config, so that no mirror marks it again.
 	OriginOwner = "owner"
