@@ -8,14 +8,15 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"slices"
 
 	"github.com/pires/go-proxyproto"
 )
 
 // The sizes in a header of the PROXY protocol, in bytes.
 const (
-	// proxyMark tells both versions from each other, and from TLS and Kafka's protocol.
-	proxyMark = 4
+	// ProxyMark tells both versions from each other, and from TLS and Kafka's protocol.
+	ProxyMark = 4
 	// maxProxyLine is the longest header of version 1.
 	maxProxyLine = 107
 	// proxyFixed is the part of version 2 that ends with the length of the rest.
@@ -28,9 +29,13 @@ var (
 	ErrNoProxyHeader = errors.New("the connection does not begin with a header of the PROXY protocol")
 )
 
+// proxiedUnspec begins a header of version 2 for a client whose address is unknown. The specification
+// asks receivers to accept it, but the library does not.
+var proxiedUnspec = slices.Concat(proxyproto.SIGV2, []byte{byte(proxyproto.PROXY), byte(proxyproto.UNSPEC)})
+
 // IsProxyHeader reports whether the first four bytes of a connection are those of the PROXY protocol.
 func IsProxyHeader(begin []byte) bool {
-	return bytes.HasPrefix(begin, proxyproto.SIGV1[:proxyMark]) || bytes.HasPrefix(begin, proxyproto.SIGV2[:proxyMark])
+	return bytes.HasPrefix(begin, proxyproto.SIGV1[:ProxyMark]) || bytes.HasPrefix(begin, proxyproto.SIGV2[:ProxyMark])
 }
 
 // ReadProxyHeader reads the header that a balancer has sent, and returns the address of its client.
@@ -42,6 +47,10 @@ func ReadProxyHeader(r io.Reader, balancer netip.AddrPort) (netip.AddrPort, erro
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
+	unknown := netip.AddrPortFrom(netip.IPv4Unspecified(), 0)
+	if bytes.HasPrefix(raw, proxiedUnspec) {
+		return unknown, nil
+	}
 	header, err := proxyproto.Read(bufio.NewReaderSize(bytes.NewReader(raw), len(raw)))
 	if err != nil {
 		return netip.AddrPort{}, fmt.Errorf("an invalid header of the PROXY protocol: %w", err)
@@ -51,7 +60,7 @@ func ReadProxyHeader(r io.Reader, balancer netip.AddrPort) (netip.AddrPort, erro
 	case header.Version == 2 && header.Command.IsLocal(): // the balancer speaks for itself
 		return balancer, nil
 	case !isTCP: // an unknown client must not get the rights of the balancer's address
-		return netip.AddrPortFrom(netip.IPv4Unspecified(), 0), nil
+		return unknown, nil
 	case source.IP.IsLoopback() && !balancer.Addr().IsLoopback(): // on the balancer's machine, not on the node's
 		return balancer, nil
 	}
@@ -65,7 +74,7 @@ func proxyHeaderBytes(r io.Reader) (raw []byte, err error) {
 		n, err = io.ReadFull(r, got)
 		raw = append(raw, got[:n]...)
 	}
-	more(proxyMark)
+	more(ProxyMark)
 	switch {
 	case len(raw) == 0:
 		return nil, ErrNothingSent
@@ -76,7 +85,7 @@ func proxyHeaderBytes(r io.Reader) (raw []byte, err error) {
 			more(1)
 		}
 	default:
-		more(proxyFixed - proxyMark)
+		more(proxyFixed - ProxyMark)
 		if err != nil {
 			break
 		}

@@ -211,7 +211,7 @@ func (r *race) failure(ctx context.Context, l *lookUp) error {
 	case l.err != nil:
 		causes = append(causes, &net.OpError{Op: "dial", Net: r.network, Err: l.err})
 	default:
-		for _, ip := range l.ips { // the resolver puts addresses without a route last
+		for _, ip := range l.ips { // the resolver puts an address with a route first
 			if err := r.failed[ip]; err != nil {
 				causes = append(causes, err)
 			}

@@ -191,6 +191,17 @@ func TestEachAddressIsTried(t *testing.T) {
 	}
 }
 
+func TestAddressFamiliesTakeTurns(t *testing.T) {
+	inWorld(t, func(w *world) {
+		var silent []string
+		for i := range 9 { // their head starts are longer than the attempt
+			silent = append(silent, "2001:db8::"+string(rune('1'+i))+"f")
+		}
+		w.resolves(0, nil, append(silent, "10.0.0.1")...)
+		w.reaches("10.0.0.1", 1)
+	})
+}
+
 func TestTheHandshakeIsPartOfTheRace(t *testing.T) {
 	inWorld(t, func(w *world) {
 		handshake := func(ctx context.Context, socket net.Conn) (net.Conn, error) {

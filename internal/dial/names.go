@@ -75,7 +75,7 @@ func (d *Dialer) resolve(n *name, l *lookUp) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookUpTimeout)
 	defer cancel()
 	found, err := d.lookUp(ctx, n.host)
-	for _, addr := range found {
+	for _, addr := range alternateFamilies(found) {
 		l.ips = append(l.ips, addr.String())
 	}
 	d.mu.Lock()
@@ -85,6 +85,27 @@ func (d *Dialer) resolve(n *name, l *lookUp) {
 		maps.DeleteFunc(n.lost, func(ip string, _ int) bool { return !slices.Contains(l.ips, ip) })
 	}
 	close(l.done)
+}
+
+// alternateFamilies lets IPv6 and IPv4 take turns, beginning with the resolver's first choice (RFC 8305). Otherwise
+// a family without a route would use up a short dial with the head starts of its addresses.
+func alternateFamilies(addrs []net.IPAddr) (ordered []net.IPAddr) {
+	var first, other []net.IPAddr
+	for _, addr := range addrs {
+		if (addr.IP.To4() == nil) == (addrs[0].IP.To4() == nil) {
+			first = append(first, addr)
+		} else {
+			other = append(other, addr)
+		}
+	}
+	for i := range max(len(first), len(other)) {
+		for _, family := range [][]net.IPAddr{first, other} {
+			if i < len(family) {
+				ordered = append(ordered, family[i])
+			}
+		}
+	}
+	return ordered
 }
 
 // best returns the address to try next.

@@ -211,18 +211,6 @@ func TestIdleConnectionOutlivesPools(t *testing.T) {
 	})
 }
 
-func TestProxyProtocolIsNamed(t *testing.T) {
-	client, server := net.Pipe()
-	defer client.Close()
-	go io.WriteString(client, "PROXY UNKNOWN\r\n")
-	var reported error
-	o := Options{LoginFailed: func(_ netip.Addr, _ string, err error) { reported = err }}
-	o.reportHandshake(tls.Server(server, new(tls.Config)))
-	if reported == nil || !strings.Contains(reported.Error(), "PROXY protocol") {
-		t.Errorf("the report is %v", reported)
-	}
-}
-
 func TestFailedHandshakesAreReported(t *testing.T) {
 	for sent, want := range map[string]bool{"": false, probe: true} {
 		client, server := net.Pipe()

@@ -103,6 +103,7 @@ func Serve(l net.Listener, o Options) *Server {
 	closing, cancel := context.WithCancel(context.Background())
 	s := &Server{addr: l.Addr(), done: make(chan struct{}), stopAccepting: cancel}
 	s.handshakes = admission.NewHandshakes(admission.NewProcessors(), o.Now)
+	l = skippingListener{l}
 	if o.TLS != nil {
 		l = secureListener{l, o.TLS, s.handshakes}
 	}

@@ -40,9 +40,6 @@ func (o *Options) reportHandshake(c *tls.Conn) {
 	broken, ok := errors.AsType[*net.OpError](err)
 	left := errors.Is(err, io.EOF) || ok && (broken.Op == "read" || broken.Op == "write")
 	closedHere := errors.Is(err, admission.ErrOverloaded) || errors.Is(err, net.ErrClosed)
-	if header, ok := errors.AsType[tls.RecordHeaderError](err); ok && admission.IsProxyHeader(header.RecordHeader[:]) {
-		err = errors.New("the HTTP listener does not accept the PROXY protocol; have the proxy send X-Forwarded-For instead")
-	}
 	if err != nil && !left && !closedHere {
 		o.LoginFailed(parseHop(c.RemoteAddr().String()), "TLS", err)
 	}

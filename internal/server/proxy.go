@@ -29,9 +29,9 @@ type balancers struct {
 }
 
 const (
-	// headerTimeout covers a lost packet, for which the specification asks for at least 3 s.
-	headerTimeout = 5 * time.Second
-	// headerGrace is short because a balancer sends the header as soon as it has connected.
+	// headerTimeout is that of an idle connection, because AWS sends the header only with the client's first bytes.
+	headerTimeout = 10 * time.Minute
+	// headerGrace is short because most clients send their first request as soon as they have connected.
 	headerGrace = 250 * time.Millisecond
 )
 

@@ -68,6 +68,8 @@ func TestProxyHeaderNamesTheClient(t *testing.T) {
 		localV2: balancer,
 		signatureV2 + "\x20\x11\x00\x0c" + addressesV2: balancer,
 		signatureV2 + "\x21\x12\x00\x0c" + addressesV2: "0.0.0.0:0",
+		signatureV2 + "\x21\x00\x00\x00":               "0.0.0.0:0",
+		signatureV2 + "\x21\x00\x00\x0c" + addressesV2: "0.0.0.0:0",
 		"PROXY UNKNOWN\r\n":                            "0.0.0.0:0",
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -78,8 +80,13 @@ func TestProxyHeaderNamesTheClient(t *testing.T) {
 				slow.write([]byte{b})
 			}
 			slow.expect(1, want)
-			time.Sleep(2 * headerTimeout)
-			slow.send(whoAmI).expect(1, want)
+			silent := x.connectFrom(balancer)
+			for range 3 { // until a deadline of the header would have passed
+				time.Sleep(headerTimeout / 2)
+				slow.send(whoAmI).expect(1, want)
+				silent.send(header+whoAmI).expect(1, want)
+				header = ""
+			}
 			x.connectFrom("10.0.1.1:5").send(whoAmI).expect(1, "10.0.1.1:5")
 			x.expectQuiet()
 		})
@@ -149,7 +156,7 @@ func TestConnectionsWithoutHeaderMakeRoom(t *testing.T) {
 			silent = append(silent, x.connectFrom(balancer))
 		}
 		x.connectFrom(balancer).send(headerV1+whoAmI).expect(1, "192.0.2.7:40000")
-		if waited := time.Since(began); waited >= headerTimeout {
+		if waited := time.Since(began); waited >= 5*time.Second {
 			t.Errorf("the client has waited for %v of virtual time", waited)
 		}
 		open := 0
