@@ -93,6 +93,7 @@ func (n *Node) openShares() service.Service {
 	n.shares = share.NewManager(share.Options{
 		Host: n.host, Code: api.LoggedCoordinatorCode(n.env.Log, share.Topic), CreateTopics: n.handler.CreateTopicsFor, Outdated: n.outdated,
 		ListGroups: n.listGroups, Reserve: n.newReserve(acl.Group, acl.Read),
+		MemoryReserve: n.newReserve(acl.Group, acl.Read), SessionReserve: n.newReserve(acl.Group, acl.Read),
 	})
 	return n.shares
 }

@@ -40,6 +40,29 @@ func TestFullQuotaRefusesToAddAPartition(t *testing.T) {
 	})
 }
 
+func TestTeamCannotTakeAllShareSessions(t *testing.T) {
+	t.Parallel()
+	withAuthorizer(t, func(t *testing.T, g *guarded) {
+		for _, team := range []string{"shop.", "bank."} {
+			right := forAlice(acl.Group, acl.Read)
+			right.ResourceName, right.ResourcePatternType = team, kmsg.ACLResourcePatternTypePrefixed
+			g.admin.createACLs(right)
+		}
+		open := func(group string, member int) protocol.Code {
+			req := &kmsg.ShareFetchRequest{GroupID: &group, MemberID: new(fmt.Sprint("member", member)), MaxRecords: 1, BatchSize: 1}
+			defer synctest.Wait()
+			return protocol.Code(ask[*kmsg.ShareFetchResponse](g.admin, 1, req).ErrorCode)
+		}
+		n := 0
+		for n < 1000 && open("shop.g", n) == protocol.None {
+			n++
+		}
+		if shop, bank := open("shop.g", n), open("bank.g", 0); n != 200 || shop != protocol.ShareSessionLimitReached || bank != protocol.None {
+			t.Errorf("after %d sessions the shop gets %v and the bank %v", n, shop, bank)
+		}
+	}, "group.share.max.share.sessions=200")
+}
+
 func TestTeamCannotTakeAllTransactionalIDs(t *testing.T) {
 	t.Parallel()
 	withAuthorizer(t, func(t *testing.T, g *guarded) {

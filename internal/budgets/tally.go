@@ -27,7 +27,7 @@ func (t *Tally) Add(kind, name string, amount int64) { t.add(kind, name, name, a
 
 // AddAlike counts names as one user if only their numbers differ.
 // What fills a budget is mostly one program that takes a new name for each run.
-func (t *Tally) AddAlike(kind, name string, amount int64) { t.add(kind, name, patternOf(name), amount) }
+func (t *Tally) AddAlike(kind, name string, amount int64) { t.add(kind, name, PatternOf(name), amount) }
 
 func (t *Tally) add(kind, name, pattern string, amount int64) {
 	if amount <= 0 {
@@ -46,8 +46,8 @@ func (t *Tally) add(kind, name, pattern string, amount int64) {
 	}
 }
 
-// patternOf replaces the numbers in a name by "*". A word of four hexadecimal digits or more is one, as in a UUID.
-func patternOf(name string) string {
+// PatternOf replaces the numbers in a name by "*". A word of four hexadecimal digits or more is one, as in a UUID.
+func PatternOf(name string) string {
 	pattern := make([]byte, 0, len(name))
 	for name != "" {
 		end := strings.IndexAny(name, "-_.:/ ")

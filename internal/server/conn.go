@@ -63,6 +63,7 @@ type conn struct {
 	consumed func()                 // Request.Consumed, allocated once
 	wait     func(n int) bool       // Request.Wait, allocated once
 	waits    atomic.Int64           // bytes taken from server.waiters
+	waitsAs  atomic.Pointer[string] // see team
 	ctx      context.Context
 	cancel   context.CancelFunc
 	share    share // of the budget for requests

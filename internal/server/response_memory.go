@@ -103,7 +103,7 @@ func (c *conn) reserveResponseMemory(n int64) error {
 // takeWaiter is Request.Wait: it charges n bytes to the budget for waiting
 // requests until the response is written, and returns the meter's memory.
 func (c *conn) takeWaiter(n int) bool {
-	if !c.server.waiters.take(&c.waits, int64(n)) {
+	if !c.server.waiters.take(c, int64(n)) {
 		return false
 	}
 	c.metered = 0

@@ -117,6 +117,7 @@ func New(o Options) (*Server, error) {
 		largeRequestSlots: make(chan struct{}, halfOfProcessors()),
 	}
 	s.waiters.most = config.MemoryWaitingRequests.Of(o.Config.Ottla.MemoryMax)
+	s.waiters.reserve.Elapsed = func() time.Duration { return time.Duration(s.tick.Load()) * s.timing.round }
 	if s.metrics == nil {
 		s.metrics = new(metrics.Metrics)
 	}

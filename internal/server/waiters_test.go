@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -46,6 +47,33 @@ func TestWaitersAreBounded(t *testing.T) {
 		}
 		late.echo(8, "")
 		late.expect(8, "waited")
+	})
+}
+
+func TestOneTeamCannotKeepAnotherFromWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Server{conns: map[*conn]struct{}{}}
+		s.waiters.most, s.waiters.reserve.Elapsed = 1000, func() time.Duration { return 0 }
+		wait := func(principal, clientID string) bool {
+			defer synctest.Wait()
+			c := &conn{server: s, principal: principal}
+			c.header.ClientID = clientID
+			s.conns[c] = struct{}{}
+			return s.waiters.take(c, 100)
+		}
+		for i := range 12 {
+			if got := wait(api.Anonymous, fmt.Sprint("shop-", i)); got != (i < 10) {
+				t.Errorf("request %d of the shop may wait: %t", i, got)
+			}
+		}
+		if !wait(api.Anonymous, "bank-1") {
+			t.Error("the bank may not wait")
+		}
+		for i := range 6 {
+			if got := wait("User:ann", string(rune('p'+i))); got != (i < 5) {
+				t.Errorf("request %d of a user with many client ids may wait: %t", i, got)
+			}
+		}
 	})
 }
 

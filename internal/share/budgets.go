@@ -11,12 +11,13 @@ func (m *Manager) Budgets(u *budgets.Uses) {
 	c := m.Coordinator
 	u[budgets.ShareStates] = budgets.Use{Used: c.kept(), Limit: c.memory(), Refusals: c.refusals.Load(), Users: budgets.Holders(c.holders).Users("group")}
 	u[budgets.ShareMemory] = budgets.Use{
-		Used: m.bytes.Load(), Limit: m.memory(), Refusals: m.memoryRefusals.Load(), Users: m.users(sessionBytes, partitionBytes),
+		Used: m.bytes.Load(), Limit: m.memory(), Refusals: m.memoryRefusals.Load(), Users: budgets.Holders(m.memoryHolders).Users("group"),
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	u[budgets.ShareSessions] = budgets.Use{
-		Used: int64(len(m.sessions)), Limit: int64(m.options.Config().ShareGroups.MaxSessions), Refusals: m.sessionRefusals, Users: m.users(1, 0),
+		Used: int64(len(m.sessions)), Limit: int64(m.options.Config().ShareGroups.MaxSessions), Refusals: m.sessionRefusals,
+		Users: budgets.Holders(m.sessionHolders).Users("group"),
 	}
 }
 
@@ -28,16 +29,21 @@ func (c *Coordinator) holders(ctx context.Context, add func(string, int64)) {
 	})
 }
 
-// users returns budgets.Use.Users for the amounts of a session and of an open partition.
-func (m *Manager) users(ofSession, ofPartition int64) func(context.Context, *budgets.Tally) {
-	return func(_ context.Context, t *budgets.Tally) {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		for member := range m.sessions {
-			t.AddAlike("group", member.Group, ofSession)
-		}
-		for key := range m.partitions {
-			t.AddAlike("group", key.Group, ofPartition)
-		}
+func (m *Manager) sessionHolders(_ context.Context, add func(string, int64)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for member := range m.sessions {
+		add(member.Group, 1)
+	}
+}
+
+func (m *Manager) memoryHolders(_ context.Context, add func(string, int64)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range m.sessions {
+		add(s.member.Group, sessionBytes+s.entryBytes.Load())
+	}
+	for _, p := range m.partitions {
+		add(p.key.Group, p.charged.Load())
 	}
 }

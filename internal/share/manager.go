@@ -86,9 +86,9 @@ func (m *Manager) memory() int64 {
 	return config.MemoryShareSessions.Of(m.options.Config().Ottla.MemoryMax)
 }
 
-// admits reports whether the memory allows n more bytes, and otherwise counts a refusal.
-func (m *Manager) admits(n int64) bool {
-	if m.bytes.Load()+n <= m.memory() {
+// admits reports whether the memory allows a group n more bytes, and otherwise counts a refusal.
+func (m *Manager) admits(group string, n int64) bool {
+	if used, limit := m.bytes.Load(), m.memory(); used+n <= limit || m.options.MemoryReserve.Admit(group, n, used, limit, m.memoryHolders) {
 		return true
 	}
 	m.memoryRefusals.Add(1)
@@ -135,7 +135,7 @@ func (m *Manager) partition(key state.Key, create bool) (*partition, error) {
 		return nil, replica.ErrNotLeader
 	case !create:
 		return nil, protocol.Errorf(protocol.UnknownTopicOrPartition, "The group has not fetched the partition from this leader.")
-	case !m.admits(partitionBytes):
+	case !m.admits(key.Group, partitionBytes):
 		return nil, errNoMemory
 	}
 	p = newPartition(m, key, led, epoch)

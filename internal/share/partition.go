@@ -61,7 +61,7 @@ type partition struct {
 	waiting  []*Fetch
 	timer    *time.Timer
 	expiry   time.Duration // when timer fires; 0 if it is stopped
-	charged  int64         // to Manager.bytes
+	charged  atomic.Int64  // to Manager.bytes
 	// keysKept is until when the partition stays open for the keys that it has read; 0 afterwards.
 	keysKept time.Duration
 	cache    batchCache
@@ -92,8 +92,7 @@ func newPartition(m *Manager, key state.Key, led *replica.Partition, epoch int32
 }
 
 func (p *partition) charge(bytes int64) {
-	p.m.bytes.Add(bytes - p.charged)
-	p.charged = bytes
+	p.m.bytes.Add(bytes - p.charged.Swap(bytes))
 }
 
 // err returns why the partition is closed, nil while it is open.

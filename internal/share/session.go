@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"ottla/internal/protocol"
 	"ottla/internal/share/state"
@@ -35,6 +36,8 @@ type session struct {
 	member Member
 	// detached: it serves one request, and is not in Manager.sessions. See detached.go.
 	detached bool
+	// entryBytes is what its entries take of Manager.bytes.
+	entryBytes atomic.Int64
 
 	mu      xsync.Mutex
 	closed  bool
@@ -89,16 +92,16 @@ func (m *Manager) session(connection context.Context, member Member, epoch int32
 func (m *Manager) findSession(member Member, create bool) (*session, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := m.sessions[member]
+	s, used, limit := m.sessions[member], int64(len(m.sessions)), int64(m.options.Config().ShareGroups.MaxSessions)
 	switch {
 	case s != nil:
 		return s, nil
 	case !create:
 		return nil, protocol.ShareSessionNotFound
-	case len(m.sessions) >= m.options.Config().ShareGroups.MaxSessions:
+	case used >= limit && !m.options.SessionReserve.Admit(member.Group, 1, used, limit, m.sessionHolders):
 		m.sessionRefusals++
 		return nil, protocol.ShareSessionLimitReached
-	case !m.admits(sessionBytes):
+	case !m.admits(member.Group, sessionBytes):
 		return nil, protocol.ShareSessionLimitReached
 	}
 	s = m.newSession(member)
@@ -159,10 +162,11 @@ func (s *session) update(named []Result, forget []state.TopicPartition) error {
 	for i := range named {
 		tp := named[i].TopicPartition
 		if s.index[tp] == nil {
-			if len(s.entries) >= maxEntries || !s.m.admits(entryBytes) {
+			if len(s.entries) >= maxEntries || !s.m.admits(s.member.Group, entryBytes) {
 				return protocol.ShareSessionLimitReached
 			}
 			s.m.bytes.Add(entryBytes)
+			s.entryBytes.Add(entryBytes)
 			s.index[tp] = &entry{TopicPartition: tp}
 			s.entries = append(s.entries, s.index[tp])
 		}
@@ -193,6 +197,7 @@ func (s *session) drop(e *entry) {
 	}
 	delete(s.index, e.TopicPartition)
 	s.m.bytes.Add(-entryBytes)
+	s.entryBytes.Add(-entryBytes)
 }
 
 // attach gives an entry an open share partition. A partition may close between

@@ -37,8 +37,8 @@ type Options struct {
 	CreateTopics func(context.Context, acl.Caller, *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse
 	// ListGroups asks the group coordinator of this node.
 	ListGroups func(context.Context, *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse
-	// Reserve is that of the budget share_states. It may be nil.
-	Reserve *budgets.Reserve
+	// These are the reserves of the budgets share_states, share_memory and share_sessions. They may be nil.
+	Reserve, MemoryReserve, SessionReserve *budgets.Reserve
 	// Code maps the error of a shard that did not answer.
 	Code func(error) protocol.Code
 	// Outdated tells whether other leaders may have been elected without this node's knowledge.
