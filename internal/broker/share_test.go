@@ -246,6 +246,29 @@ func TestHealthNamesDeadLettersThatWait(t *testing.T) {
 	})
 }
 
+func TestHealthNamesAQueueThatDropsRecords(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.place("t", 1)
+		admin := c.connect(1)
+		admin.setConfigs(kmsg.ConfigResourceTypeGroupConfig, "g", map[string]string{"share.auto.offset.reset": "earliest", "share.delivery.count.limit": "2"})
+		c.settle()
+		admin.mustProduce("t", 0, "bad")
+		member := c.queueClient(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
+		defer member.Close()
+		for range 2 {
+			for r := range member.PollFetches(t.Context()).RecordsAll() {
+				r.Ack(kgo.AckRelease)
+			}
+			c.world(1).must(member.FlushAcks(t.Context()))
+		}
+		warned := func() bool { return strings.Contains(fmt.Sprint(c.nodes[1].warnings()), `group "g": 1`) }
+		c.await("a warning", warned)
+		admin.setConfigs(kmsg.ConfigResourceTypeGroupConfig, "g", map[string]string{"errors.deadletterqueue.topic.name": "dlq.t"})
+		c.await("the end of the warning", func() bool { return !warned() })
+	})
+}
+
 // Three members of franz-go work off a queue. Meanwhile a leader, a share
 // coordinator and the group coordinator fail in turn. No record is lost, none comes
 // again after its acknowledgement, and each rejected one has a dead letter.

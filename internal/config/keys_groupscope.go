@@ -63,7 +63,8 @@ var groupScopeKeys = []Key{
 		"The topic that gets a dead letter for each record that the share group rejects or delivers too often; empty for none.",
 		since44, used),
 	key("errors.deadletterqueue.copy.record.enable", Boolean, "false",
-		"Whether a dead letter has the key, value and headers of its record. Otherwise it only tells where the record is.",
+		"Whether a dead letter has the key, value and headers of its record. Otherwise it only tells where the record is. "+
+			"If this is not set when the group gets a dead-letter topic, the cluster sets it to true.",
 		since44, used),
 	key("streams.session.timeout.ms", Int, "45000",
 		"A member of the streams group that sends no heartbeat for this many milliseconds is removed.",

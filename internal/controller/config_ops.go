@@ -56,7 +56,7 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 // applyOps is steps 1 and 2. It changes next.
 func applyOps(v *view, at metadata.ConfigResource, ops []configOp, next map[string]string, created bool) (records []metadata.Message, _ error) {
 	current := v.img.Configs(at.Type, at.Name)
-	for _, op := range yieldMinISR(at, ops) {
+	for _, op := range withCopiedLetters(v, at, yieldMinISR(at, ops)) {
 		if isRunAs(at, op.name) {
 			continue
 		}

@@ -186,6 +186,9 @@ func removals(v *view, a alteration) (ops []configOp) {
 		named[op.name] = true
 	}
 	stays := func(name string) bool {
+		if name == config.DeadLetterCopy { // the file that has the dead-letter topic need not list it
+			return named[config.DeadLetterTopic]
+		}
 		return a.at.Type == metadata.ResourceTopic && (config.IsNote(name, set) || slices.Contains(v.img.SourceDefaults(a.at.Name), name))
 	}
 	for _, name := range sortedKeys(set) {

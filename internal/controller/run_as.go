@@ -47,6 +47,24 @@ func isRunAs(at metadata.ConfigResource, name string) bool {
 	return name == config.RunAs && runas.TargetKey(at.Type) != ""
 }
 
+// withCopiedLetters lets dead letters contain their records if a group gets a dead-letter topic and does not
+// say otherwise. A group that keeps its topic is left alone, because others may be able to read that topic.
+func withCopiedLetters(v *view, at metadata.ConfigResource, ops []configOp) []configOp {
+	current := v.img.Configs(at.Type, at.Name)
+	_, decided := current[config.DeadLetterCopy]
+	newTopic := false
+	for _, op := range ops {
+		decided = decided || op.name == config.DeadLetterCopy
+		if op.name == config.DeadLetterTopic && op.op == kmsg.IncrementalAlterConfigOpSet && op.value != nil {
+			newTopic = trimmed(*op.value) != "" && trimmed(*op.value) != runas.TargetOf(at.Type, current)
+		}
+	}
+	if at.Type != metadata.ResourceGroup || v.forMirror || decided || !newTopic {
+		return ops
+	}
+	return append(slices.Clip(ops), configOp{name: config.DeadLetterCopy, op: kmsg.IncrementalAlterConfigOpSet, value: new("true")})
+}
+
 // runAsRecords decides the user of a topic or a group whose configs become next by some operations.
 func runAsRecords(v *view, at metadata.ConfigResource, ops []configOp, next map[string]string) (_ []metadata.Message, err error) {
 	if runas.TargetKey(at.Type) == "" || v.forMirror {

@@ -201,6 +201,9 @@ var (
 	DeadLettersFailing = Define(OfNode, "dead_letters_failing",
 		"Dead letters cannot be written, so their share groups will stop.",
 		"Repair the dead-letter topic, or give the group another one.")
+	QueueDropsRecords = Define(OfNode, "queue_drops_records",
+		"Within the last hour, a share group has dropped records that reached its delivery limit, because it has no dead-letter topic.",
+		"Give the group a dead-letter topic.")
 	ReleaseTooOld = Define(OfNode, "release_too_old",
 		"A broker runs a release that is older than the previous one. A controller of Apache Kafka or of the previous release has let it in.",
 		"Stop that broker, and start it with the previous release.")

@@ -79,8 +79,11 @@ func (p *partition) forwardDeadLetters() {
 	}
 }
 
-// Warnings names the topics whose dead letters cannot be written. It does no I/O.
-func (m *Manager) Warnings() []health.Finding {
+// Warnings returns the findings about failed records. It does no I/O.
+func (m *Manager) Warnings() []health.Finding { return append(m.letterWarnings(), m.dropWarnings()...) }
+
+// letterWarnings names the topics whose dead letters cannot be written.
+func (m *Manager) letterWarnings() []health.Finding {
 	w := health.Finding{
 		Code:    health.DeadLettersFailing,
 		Node:    new(m.options.NodeID),

@@ -23,6 +23,7 @@ func (p *partition) noteExpired(records int64) {
 // noteDropped tells the group of records that have had their last delivery, and get no dead letter.
 func (p *partition) noteDropped(d inflight.Dropped) {
 	if d.Records > 0 {
+		p.m.drops.add(p.key.Group, p.replica.TopicPartition().Topic, d.Records, p.m.options.Elapsed())
 		p.note(facts.Event{
 			Kind: facts.RecordsDropped, Records: d.Records, Offsets: facts.Offsets{From: d.Last},
 			Detail: "they have reached share.delivery.count.limit, and there is no dead-letter topic for them",

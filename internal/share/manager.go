@@ -35,6 +35,7 @@ type Manager struct {
 	// decoders has a token for each compressed batch whose records are being read.
 	decoders chan struct{}
 	polls    pollCounts
+	drops    drops
 	// reports has a token for each report of polls that is under way.
 	reports chan struct{}
 

@@ -16,7 +16,7 @@ type queue struct {
 }
 
 var queues = []queue{
-	{"shop.workers", jobs, []string{"ottla.share.retry.backoff.ms=" + milliseconds(backoff)}},
+	{"shop.workers", jobs, []string{"ottla.share.retry.backoff.ms=" + milliseconds(backoff), copyRecord + "=false"}},
 	{"shop.indexer", users, []string{isolationLevel + "=read_committed", copyRecord + "=true"}},
 }
 
