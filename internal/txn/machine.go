@@ -141,6 +141,9 @@ func (m *Machine) Apply(r coordinator.Record, _ coordinator.Origin) error {
 	} else {
 		s.inheritNeverAborted(t.state)
 	}
+	if from, ok := s.bumpedFrom(); ok {
+		t.bumped.from, t.bumped.to = from, s.producer()
+	}
 	t.state = s
 	m.ids.put(id, t)
 	m.timers.Cancel(timerKey{id, completeTimer})

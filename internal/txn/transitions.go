@@ -73,6 +73,9 @@ func (r *Init) grant(at coordinator.Moment, s *state, p Producer) decision {
 	s = s.next(empty, at)
 	s.ProducerID, s.ProducerEpoch = p.ID, p.Epoch
 	s.TimeoutMillis, s.StartTimestamp, s.Topics = r.TimeoutMillis, -1, nil
+	if r.Producer != NoProducer && r.Producer.ID == s.PreviousProducerID {
+		s.askedIn = &r.Producer.Epoch
+	}
 	return decision{producer: p, write: s}
 }
 

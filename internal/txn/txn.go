@@ -65,6 +65,8 @@ type state struct {
 	kmsg.TxnMetadataValue
 	// neverAborted tells that no transaction of this producer epoch was aborted; see neverAbortedTag.
 	neverAborted bool
+	// askedIn is the value of lastEpochTag, or nil.
+	askedIn *int16
 }
 
 func (s *state) producer() Producer { return Producer{s.ProducerID, s.ProducerEpoch} }
@@ -95,7 +97,7 @@ func (s *state) ended(p Producer) bool {
 // next returns a copy of s for a transition.
 func (s *state) next(to kmsg.TransactionState, at coordinator.Moment) *state {
 	next := *s
-	next.State, next.LastUpdateTimestamp = to, at.Wall
+	next.State, next.LastUpdateTimestamp, next.askedIn = to, at.Wall, nil
 	next.PreviousProducerID, next.NextProducerID = s.ProducerID, record.NoProducerID
 	next.neverAborted = s.neverAborted || s.State == empty
 	return &next
@@ -121,7 +123,7 @@ func parseRecord(r coordinator.Record) (id string, s *state, err error) {
 		return "", nil, fmt.Errorf("record of transactional id %q: %w", key.TransactionalID, cmp.Or(err, errUnknownLayout))
 	}
 	s.Topics = Partitions(s.Topics).sort() // Kafka writes them in the order of a hash table
-	s.takeNeverAborted()
+	s.takeOwnTags()
 	return key.TransactionalID, s, nil
 }
 
