@@ -3,6 +3,7 @@ package group
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -23,6 +24,7 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/replica"
+	"ottla/internal/storage"
 )
 
 // Topic is the internal topic of groups and offsets.
@@ -170,6 +172,14 @@ func (c *Coordinator) OffsetCommit(ctx context.Context, client Client, req *kmsg
 	})
 }
 
+// commitCode names a commit that is too large for Topic, which Options.Code takes for the broker's fault (KAFKA-21583).
+func (c *Coordinator) commitCode(err error) protocol.Code {
+	if invalid, ok := errors.AsType[*record.InvalidError](err); ok && invalid.Kind == record.TooLarge || errors.Is(err, storage.ErrBatchTooLarge) {
+		return protocol.InvalidCommitOffsetSize
+	}
+	return c.options.Code(err)
+}
+
 // commitKnown passes the partitions that exist to commit, and refuses the others.
 func (c *Coordinator) commitKnown(req *kmsg.OffsetCommitRequest, commit func(*kmsg.OffsetCommitRequest) (*kmsg.OffsetCommitResponse, error)) *kmsg.OffsetCommitResponse {
 	resp := kmsg.NewPtrOffsetCommitResponse()
@@ -186,7 +196,7 @@ func (c *Coordinator) commitKnown(req *kmsg.OffsetCommitRequest, commit func(*km
 	}
 	answer, err := commit(&known)
 	if err != nil {
-		answer = failCommit(&known, c.options.Code(err))
+		answer = failCommit(&known, c.commitCode(err))
 	}
 	if len(resp.Topics) == 0 {
 		return answer

@@ -41,8 +41,8 @@ func (g *simple) describe() kmsg.DescribeGroupsResponseGroup {
 	return d
 }
 
-// describe implements describer. It includes subscriptions only if the group is
-// stable.
+// describe implements describer. It includes subscriptions and assignments only if the group is
+// stable, because members give up their partitions in a rebalance (KAFKA-21648).
 func (g *classicGroup) describe() kmsg.DescribeGroupsResponseGroup {
 	d := kmsg.NewDescribeGroupsResponseGroup()
 	d.Group, d.State, d.ProtocolType = g.groupID, g.state(), g.protoType
@@ -51,10 +51,10 @@ func (g *classicGroup) describe() kmsg.DescribeGroupsResponseGroup {
 	}
 	for _, c := range g.inOrder {
 		member := kmsg.DescribeGroupsResponseGroupMember{
-			MemberID: c.id, InstanceID: c.instanceID, ClientID: c.client.ID, ClientHost: c.client.Host, MemberAssignment: c.assignment,
+			MemberID: c.id, InstanceID: c.instanceID, ClientID: c.client.ID, ClientHost: c.client.Host,
 		}
 		if g.current == classicStable {
-			member.ProtocolMetadata = c.metadata(d.Protocol)
+			member.ProtocolMetadata, member.MemberAssignment = c.metadata(d.Protocol), c.assignment
 		}
 		d.Members = append(d.Members, member)
 	}

@@ -179,6 +179,8 @@ func (h *streamsBeat) findTopology() *refusal {
 	switch {
 	case sent.Epoch < g.topology.Epoch || sameRecord(sent.Sorted(), g.topology.Sorted()):
 		return nil
+	case !g.empty() && sent.Epoch == g.topology.Epoch:
+		return refuse(protocol.StreamsInvalidTopologyEpoch, "The topology differs from that of the group's members, but has the same epoch %d.", sent.Epoch)
 	case !g.empty() && g.topology.Epoch >= 0:
 		return refuse(protocol.InvalidRequest, "Topology updates are not supported yet.")
 	}
@@ -197,7 +199,7 @@ func (h *streamsBeat) update() *refusal {
 		meta.RebalanceTimeoutMs = req.RebalanceTimeoutMillis
 	}
 	if req.MemberEpoch == epochJoin {
-		meta.TopologyEpoch, meta.UserEndpoint = req.Topology.Epoch, nil
+		meta.TopologyEpoch, meta.RackID, meta.UserEndpoint = req.Topology.Epoch, req.RackID, nil
 	}
 	if e := req.UserEndpoint; e != nil {
 		meta.UserEndpoint = &streams.Endpoint{Host: e.Host, Port: e.Port}

@@ -132,10 +132,13 @@ func (g *streamsGroup) described(image *metadata.Image) kmsg.StreamsGroupDescrib
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		m := g.members[id]
+		held := streams.Tasks{} // a task is the member's until it has confirmed the revocation (KAFKA-21182)
+		maps.Copy(held, m.Revoking)
+		maps.Copy(held, m.Assigned)
 		member := kmsg.StreamsGroupDescribeResponseGroupMember{
 			MemberID: id, MemberEpoch: m.Epoch, InstanceID: m.meta.InstanceID, RackID: m.meta.RackID,
 			ClientID: m.meta.ClientID, ClientHost: m.meta.ClientHost, TopologyEpoch: m.meta.TopologyEpoch, ProcessID: m.meta.ProcessID,
-			Assignment: m.Assigned.Wire(), TargetAssignment: g.target[id].Wire(),
+			Assignment: held.Wire(), TargetAssignment: g.target[id].Wire(),
 		}
 		if e := m.meta.UserEndpoint; e != nil {
 			member.UserEndpoint = &kmsg.StreamsGroupDescribeResponseGroupMemberUserEndpoint{Host: e.Host, Port: e.Port}

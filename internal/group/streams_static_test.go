@@ -47,3 +47,17 @@ func TestStaticStreamsMemberComesBack(t *testing.T) {
 		}
 	}
 }
+
+func TestStaticStreamsMemberComesBackWithoutItsRack(t *testing.T) {
+	a := newApplication(t, 1)
+	first := a.startStatic("i1", "p1")
+	first.rack = new("east")
+	a.settle()
+	a.threads, first.epoch = nil, epochLeaveStatic
+	a.send(first)
+	next := a.startStatic("i1", "p1")
+	a.settle()
+	if rack := a.m.groups["g"].(*streamsGroup).members[next.id].meta.RackID; rack != nil {
+		t.Errorf("it is in the rack %s", *rack)
+	}
+}

@@ -29,6 +29,7 @@ type application struct {
 type streamThread struct {
 	id, process   string
 	instance      *string
+	rack          *string
 	epoch         int32
 	running       streams.Tasks
 	reports       bool // the next heartbeat lists the running tasks
@@ -59,7 +60,7 @@ func (a *application) send(th *streamThread) (reply *StreamsReply) {
 	}
 	if th.epoch == 0 {
 		req.TaskOffsets, req.TaskEndOffsets = []kmsg.TaskOffset{}, []kmsg.TaskOffset{} // as Kafka Streams 4.4 does
-		req.ProcessID, req.UserEndpoint = &th.process, &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: th.process}
+		req.ProcessID, req.RackID, req.UserEndpoint = &th.process, th.rack, &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: th.process}
 		req.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Epoch: a.topologyEpoch, Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 			{SubtopologyID: "0", SourceTopics: []string{"a"}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: a.changelog}}},
 			{SubtopologyID: "1", SourceTopics: []string{a.input}},
@@ -239,13 +240,34 @@ func TestThreadThatDoesNotRevokeIsFenced(t *testing.T) {
 	}
 }
 
+func TestTaskIsDescribedUntilItsRevocationIsConfirmed(t *testing.T) {
+	a := newApplication(t, 1)
+	slow := a.start("x")
+	a.settle()
+	a.threads = nil
+	other, g := a.start("y"), a.m.groups["g"].(*streamsGroup)
+	for range 5 {
+		a.heartbeat(other)
+		a.send(slow)
+		a.advance(2 * time.Second)
+	}
+	if len(g.members[slow.id].Revoking) == 0 {
+		t.Fatal("it has no task to give up")
+	}
+	for _, m := range g.described(a.image).Members {
+		if want := slow.running.Wire().ActiveTasks; m.MemberID == slow.id && fmt.Sprint(m.Assignment.ActiveTasks) != fmt.Sprint(want) {
+			t.Errorf("it is described with %v, but runs %v", m.Assignment.ActiveTasks, want)
+		}
+	}
+}
+
 func TestTopologyChangesWhileEmpty(t *testing.T) {
 	a := newApplication(t, 1)
 	old := a.start("x")
 	a.settle()
 	a.topic("c", 3)
 	a.input = "c"
-	if code := protocol.Code(a.heartbeat(a.start("y")).ErrorCode); code != protocol.InvalidRequest {
+	if code := protocol.Code(a.heartbeat(a.start("y")).ErrorCode); code != protocol.StreamsInvalidTopologyEpoch {
 		t.Fatalf("beside the old topology: %v", code)
 	}
 	a.stop(old)
