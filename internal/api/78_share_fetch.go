@@ -71,7 +71,7 @@ func (h *Handler) observeShares(r *Request, results []share.Result, detached boo
 
 func (h *Handler) fetchShares(ctx context.Context, r *Request, req *kmsg.ShareFetchRequest, call *share.Request) (*share.Fetch, error) {
 	fetches := req.MaxBytes != 0 || req.MinBytes != 0 || req.MaxRecords != 0 || req.MaxWaitMillis != 0
-	if req.IsRenewAck && fetches || req.ShareAcquireMode < 0 || req.ShareAcquireMode > recordLimitMode {
+	if req.IsRenewAck && fetches || req.MaxRecords < 0 || req.ShareAcquireMode < 0 || req.ShareAcquireMode > recordLimitMode {
 		return nil, protocol.InvalidRequest
 	}
 	for _, t := range req.Topics {

@@ -246,6 +246,14 @@ func TestHealthNamesDeadLettersThatWait(t *testing.T) {
 	})
 }
 
+func TestShareFetchOfANegativeNumberOfRecordsIsRefused(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(t *testing.T, c *cluster) {
+		req := &kmsg.ShareFetchRequest{GroupID: new("g"), MemberID: new("member"), MaxRecords: -1, BatchSize: 1}
+		wantCode(t, "the fetch", ask[*kmsg.ShareFetchResponse](c.connect(1), 1, req).ErrorCode, protocol.InvalidRequest)
+	})
+}
+
 func TestHealthNamesAQueueThatDropsRecords(t *testing.T) {
 	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {

@@ -28,6 +28,7 @@ func TestUnregisteredController(t *testing.T) {
 			resp := ask[*kmsg.UnregisterControllerResponse](admin, 0, &kmsg.UnregisterControllerRequest{ControllerID: gone})
 			wantCode(t, "unregister", resp.ErrorCode, protocol.None)
 		}
+		wantCode(t, "the removal", c.removeVoter(admin, gone), protocol.None)
 		unregister()
 		c.await("the registration of a controller that runs", func() bool { return c.image().Controller(gone) != nil })
 		c.stop(gone)

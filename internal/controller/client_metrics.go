@@ -101,6 +101,6 @@ func validMatch(value string) error {
 // validClientMatch checks one name=pattern, where the pattern is a regular
 // expression within the bounds of package pattern.
 func validClientMatch(match string) bool {
-	parts := strings.Split(match, "=")
-	return len(parts) == 2 && clientmetrics.IsSelector(strings.TrimSpace(parts[0])) && pattern.CheckJava(strings.TrimSpace(parts[1])) == nil
+	name, expr, found := strings.Cut(match, "=")
+	return found && clientmetrics.IsSelector(strings.TrimSpace(name)) && pattern.CheckJava(strings.TrimSpace(expr)) == nil
 }

@@ -234,7 +234,7 @@ func validateConfigs(v *view, at metadata.ConfigResource, configs map[string]str
 		if at.Name == "" {
 			return protocol.Errorf(protocol.InvalidRequest, "Default group resources are not allowed.")
 		}
-		return configError(v.cfg.ValidateGroup(configs))
+		return cmp.Or(configError(v.cfg.ValidateGroup(configs)), checkLetterTopicName(configs))
 	case metadata.ResourceClientMetrics:
 		return validateClientMetrics(v, at.Name, configs)
 	case metadata.ResourceTopicPolicies:

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -42,6 +43,8 @@ func unregisterController(v *view, id int32) ([]metadata.Message, error) {
 		return nil, tooOld("Unregistering a controller", metadata.UnregisterControllerLevel, level)
 	case v.img.Controller(id) == nil:
 		return nil, protocol.Errorf(protocol.ControllerIDNotRegistered, "Controller ID %d is not currently registered.", id)
+	case v.voters != nil && slices.Contains(v.voters(), id): // a feature could then be raised beyond its release (KAFKA-20865)
+		return nil, protocol.Errorf(protocol.InvalidRequest, "Controller %d is a voter. Remove it from the quorum first.", id)
 	}
 	return []metadata.Message{&metadata.UnregisterControllerRecord{ControllerID: id}}, nil
 }

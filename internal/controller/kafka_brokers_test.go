@@ -111,7 +111,7 @@ func TestExtensionsBesideAKafkaBroker(t *testing.T) {
 	}
 	c.UnregisterBroker(t.Context(), &kmsg.UnregisterBrokerRequest{BrokerID: 2})
 	turnOn()
-	if names := Extensions(c.Image()); !slices.Equal(names, []string{validation, deadLetters, quota.StorageKey}) {
+	if names := Extensions(c.Image()); !slices.Equal(names, []string{validation, config.DeadLetterCopy, deadLetters, quota.StorageKey}) {
 		t.Errorf("in use without Kafka: %v", names)
 	}
 }

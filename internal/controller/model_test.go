@@ -46,7 +46,7 @@ func TestModel(t *testing.T) {
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
-	c, q := newController(t)
+	c, q := newController(t, "min.insync.replicas=1")
 	q.lead()
 	c.background.Wait()
 	return &world{t: t, r: rand.New(rand.NewPCG(seed, 3)), c: c, q: q, topics: map[string]int{},

@@ -65,6 +65,15 @@ func withCopiedLetters(v *view, at metadata.ConfigResource, ops []configOp) []co
 	return append(slices.Clip(ops), configOp{name: config.DeadLetterCopy, op: kmsg.IncrementalAlterConfigOpSet, value: new("true")})
 }
 
+// checkLetterTopicName refuses a name that no topic can have. The group would stop at its first failed record.
+func checkLetterTopicName(configs map[string]string) error {
+	name := runas.TargetOf(metadata.ResourceGroup, configs)
+	if err := ValidTopicName(name); name != "" && err != nil {
+		return invalidConfig("%s is not valid. %s", config.DeadLetterTopic, *protocol.MessageOf(err))
+	}
+	return nil
+}
+
 // runAsRecords decides the user of a topic or a group whose configs become next by some operations.
 func runAsRecords(v *view, at metadata.ConfigResource, ops []configOp, next map[string]string) (_ []metadata.Message, err error) {
 	if runas.TargetKey(at.Type) == "" || v.forMirror {

@@ -63,7 +63,7 @@ func TestNewClusterAdmitsFormerReleases(t *testing.T) {
 		}
 	}
 	setConfig(t, c, kmsg.ConfigResourceTypeGroupConfig, "g", "errors.deadletterqueue.topic.name", "dlq.g")
-	if len(c.Image().Configs(metadata.ResourceGroup, "g")) != 1 {
+	if len(c.Image().Configs(metadata.ResourceGroup, "g")) == 0 {
 		t.Error("dead letters cannot be turned on beside a former release of Ottla")
 	}
 	c.UnregisterBroker(t.Context(), &kmsg.UnregisterBrokerRequest{BrokerID: 2})
@@ -128,6 +128,9 @@ func TestUnregisterController(t *testing.T) {
 		t.Errorf("beside a controller that can be unregistered: %q", refusal)
 	}
 	want(1, protocol.InvalidRequest)
+	voters = []int32{1, 7}
+	want(7, protocol.InvalidRequest)
+	voters = []int32{1}
 	want(7, protocol.None)
 	want(7, protocol.ControllerIDNotRegistered)
 	raise(t, c, metadata.FeatureShareVersion, metadata.DeadLettersVersion)

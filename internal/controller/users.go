@@ -52,7 +52,11 @@ func alterUsers(v *view, req *kmsg.AlterUserSCRAMCredentialsRequest) (out outcom
 	}
 	for _, u := range req.Upsertions {
 		record := security.SCRAM(u.Mechanism).Credential(u.Name, u.SaltedPassword, u.Salt, u.Iterations)
-		note(u.Name, record, checkCredential(u.Name, u.Mechanism, u.Salt, u.Iterations))
+		err := checkCredential(u.Name, u.Mechanism, u.Salt, u.Iterations)
+		if err == nil && len(u.SaltedPassword) != len(record.StoredKey) { // nobody could log in with it, or it is easy to guess
+			err = protocol.Errorf(protocol.UnacceptableCredential, "The salted password has %d bytes, but this mechanism needs %d", len(u.SaltedPassword), len(record.StoredKey))
+		}
+		note(u.Name, record, err)
 	}
 	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
 	for _, user := range users {
