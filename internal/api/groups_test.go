@@ -174,7 +174,7 @@ func TestLargeRequests(t *testing.T) {
 			large.Topics[0].Partitions[i].Metadata = ptr(strings.Repeat("x", 4096)) // 1.6 MB in all
 		}
 		resp := ask[*kmsg.OffsetCommitResponse](x, 9, large)
-		wantCode(t, "more than max.message.bytes", resp.Topics[0].Partitions[0].ErrorCode, protocol.UnknownServerError)
+		wantCode(t, "more than max.message.bytes", resp.Topics[0].Partitions[0].ErrorCode, protocol.InvalidCommitOffsetSize)
 		if p := x.fetchOffset("g", id, 0); p.Offset != -1 {
 			t.Errorf("a refused commit left the offset %d", p.Offset)
 		}

@@ -195,22 +195,6 @@ func TestCommitOnAFailedDisk(t *testing.T) {
 	})
 }
 
-func TestCommitThatIsTooLargeSaysSo(t *testing.T) {
-	t.Parallel()
-	bubble(t, func(t *testing.T, w *world) {
-		c := w.connect(w.start())
-		c.mustCreate("a", 300)
-		c.findCoordinator("g")
-		c.commit("g", "a", 1)
-		topic := kmsg.OffsetCommitRequestTopic{Topic: "a"}
-		for p := range int32(300) {
-			topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p, Metadata: new(string(make([]byte, 4000)))})
-		}
-		resp := ask[*kmsg.OffsetCommitResponse](c, 9, &kmsg.OffsetCommitRequest{Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{topic}})
-		wantCode(t, "the commit", resp.Topics[0].Partitions[0].ErrorCode, protocol.InvalidCommitOffsetSize)
-	})
-}
-
 // TestLargeMembersJoin: members whose requests together take more than the memory
 // of requests come to be in one generation: who waits for the others holds none
 // of it. Meanwhile somebody else writes.

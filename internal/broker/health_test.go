@@ -109,7 +109,7 @@ func TestMayStopLetsAnOrderedFirstStartGoOn(t *testing.T) {
 func TestSyncedWaitsOnlyForOwnReplicas(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newCluster(t, "min.insync.replicas=1")
 		for _, id := range []int32{4, 5} {
 			c.own[id] = []string{"process.roles=broker", "listeners=PLAINTEXT://:9092", "controller.listener.names=CONTROLLER"}
 		}

@@ -12,6 +12,7 @@ import (
 
 	commands "ottla/internal/client"
 	"ottla/internal/client/sites"
+	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/group"
 	"ottla/internal/metadata"
@@ -66,7 +67,7 @@ func TestGroupConfigsAndQuotasFollowButEachSiteKeepsItsOwn(t *testing.T) {
 		mirror.setQuota("own", 3000)
 		settings := &mirrors.Settings{From: source.addrs(), Quotas: true, Principals: map[string]string{"User:old": "User:CN=ann,O=a#b"}}
 		mirror.command(mirrors.Command{Action: mirrors.Create, Settings: settings})
-		mirror.awaitGroupConfigs(map[string]string{deadLetters: "dlq.t", deliveryLimit: "7", lockDuration: "20000"})
+		mirror.awaitGroupConfigs(map[string]string{deadLetters: "dlq.t", config.DeadLetterCopy: "true", deliveryLimit: "7", lockDuration: "20000"})
 		mirror.awaitQuotas("map[CN=ann,O=a#b:1000 gone:2000 own:3000]")
 
 		// Release 0.4.0 writes the settings without the fields that it does not know.
@@ -79,7 +80,7 @@ func TestGroupConfigsAndQuotasFollowButEachSiteKeepsItsOwn(t *testing.T) {
 		mirror.restartAll()
 		source.configureGroup(map[string]string{deadLetters: "dlq.new", deliveryLimit: "4"})
 		source.setQuota("gone", 0)
-		mirror.awaitGroupConfigs(map[string]string{deadLetters: "dlq.new", deliveryLimit: "7", lockDuration: "20000"})
+		mirror.awaitGroupConfigs(map[string]string{deadLetters: "dlq.new", config.DeadLetterCopy: "true", deliveryLimit: "7", lockDuration: "20000"})
 		mirror.awaitQuotas("map[CN=ann,O=a#b:1000 own:3000]")
 		mirror.awaitPlan(mirrors.Failover, deliveryLimit+" is 7 here and 4 in the source", "quota user=own: producer_byte_rate is 3000 here and not set in the source")
 
@@ -89,7 +90,7 @@ func TestGroupConfigsAndQuotasFollowButEachSiteKeepsItsOwn(t *testing.T) {
 		}
 		mirror.setQuota("new", 4000)
 		source.awaitQuotas("map[new:4000 old:1000]")
-		source.awaitGroupConfigs(map[string]string{deadLetters: "dlq.new", deliveryLimit: "4"})
+		source.awaitGroupConfigs(map[string]string{deadLetters: "dlq.new", config.DeadLetterCopy: "true", deliveryLimit: "4"})
 	})
 }
 

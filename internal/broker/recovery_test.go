@@ -95,7 +95,7 @@ func TestRecoveryFromAVoter(t *testing.T) {
 		c.stop(3)
 		c.settle()
 		c.awaitValues("t", "[x]")
-	})
+	}, "min.insync.replicas=1")
 }
 
 func TestRecoveryFromABroker(t *testing.T) {
@@ -182,5 +182,5 @@ func TestPowerLossDuringRecovery(t *testing.T) {
 			c.awaitValues("t", "[x]")
 			c.kill(3)
 		}
-	})
+	}, "min.insync.replicas=1")
 }

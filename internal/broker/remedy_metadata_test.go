@@ -70,7 +70,7 @@ func TestRecoveryMovesToANodeThatHasItsDisk(t *testing.T) {
 		c.start(2)
 		c.connect(2).electUnclean("t")
 		c.awaitValues("t", "[x]")
-	})
+	}, "min.insync.replicas=1")
 }
 
 // Each remedy is the record that Kafka writes when the operator follows the advice.

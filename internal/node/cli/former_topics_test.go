@@ -44,7 +44,8 @@ func (s *site) deny(operation, topic string) {
 func (s *site) createQueue() {
 	s.want("topic create jobs", succeeds)
 	s.want("topic create dlq.jobs -c errors.deadletterqueue.group.enable=true", succeeds)
-	s.want("group config w --set share.auto.offset.reset=earliest --set errors.deadletterqueue.topic.name=dlq.jobs", succeeds)
+	s.want("group config w --set share.auto.offset.reset=earliest --set errors.deadletterqueue.topic.name=dlq.jobs"+
+		" --set errors.deadletterqueue.copy.record.enable=false", succeeds)
 }
 
 const (
