@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -109,6 +110,7 @@ func FuzzFolder(f *testing.F) {
 	f.Add(byte(2), make([]byte, 24))
 	f.Add(byte(3), logfile.EncodeSnapshot(nil))
 	f.Add(byte(4), []byte("0\n1\nt 0 3\n"))
+	f.Add(byte(10), []byte{})
 	codecs := record.NewCodecs()
 	f.Fuzz(func(t *testing.T, which byte, data []byte) {
 		mem := vfs.NewMem()
@@ -128,7 +130,8 @@ func FuzzFolder(f *testing.F) {
 			logfile.StartOffsetsFile, logfile.HighWatermarksFile, "t-0/00000000000000000007.txnindex", "t-0/partition.metadata", "t-0/00000000000000000000.index",
 			logfile.CleanShutdownFile, "t-0/00000000000000000003.log.swap", "t-0/00000000000000000000.log.cleaned",
 		}
-		if err := writeFile(mem, "/data/"+names[int(which)%len(names)], data); err != nil {
+		name := names[int(which)%len(names)]
+		if err := writeFile(mem, "/data/"+name, data); err != nil {
 			t.Fatal(err)
 		}
 		m, err := OpenManager(context.Background(), o)
@@ -141,6 +144,10 @@ func FuzzFolder(f *testing.F) {
 			return // a swap that is no segment
 		}
 		for b, err := range l.Batches(l.StartOffset(), l.EndOffset()) {
+			// No cleaner begins a swap inside another segment. If it is a valid segment, the two overlap, which must be reported.
+			if _, reported := l.FirstDamage(); reported && isCorrupt(err) && filepath.Ext(name) == logfile.SwapSuffix {
+				return
+			}
 			if err != nil || b.CheckCRC() != nil {
 				t.Fatal(b, err)
 			}
