@@ -40,14 +40,19 @@ func TestFullQuotaRefusesToAddAPartition(t *testing.T) {
 	})
 }
 
+// createTeams allows an operation on the prefixes of the shop and the bank.
+func (g *guarded) createTeams(t acl.ResourceType, op acl.Operation) {
+	for _, team := range []string{"shop.", "bank."} {
+		right := forAlice(t, op)
+		right.ResourceName, right.ResourcePatternType = team, kmsg.ACLResourcePatternTypePrefixed
+		g.admin.createACLs(right)
+	}
+}
+
 func TestTeamCannotTakeAllShareSessions(t *testing.T) {
 	t.Parallel()
 	withAuthorizer(t, func(t *testing.T, g *guarded) {
-		for _, team := range []string{"shop.", "bank."} {
-			right := forAlice(acl.Group, acl.Read)
-			right.ResourceName, right.ResourcePatternType = team, kmsg.ACLResourcePatternTypePrefixed
-			g.admin.createACLs(right)
-		}
+		g.createTeams(acl.Group, acl.Read)
 		open := func(group string, member int) protocol.Code {
 			req := &kmsg.ShareFetchRequest{GroupID: &group, MemberID: new(fmt.Sprint("member", member)), MaxRecords: 1, BatchSize: 1}
 			defer synctest.Wait()
@@ -66,11 +71,7 @@ func TestTeamCannotTakeAllShareSessions(t *testing.T) {
 func TestTeamCannotTakeAllTransactionalIDs(t *testing.T) {
 	t.Parallel()
 	withAuthorizer(t, func(t *testing.T, g *guarded) {
-		for _, team := range []string{"shop.", "bank."} {
-			right := forAlice(acl.TransactionalID, acl.Write)
-			right.ResourceName, right.ResourcePatternType = team, kmsg.ACLResourcePatternTypePrefixed
-			g.admin.createACLs(right)
-		}
+		g.createTeams(acl.TransactionalID, acl.Write)
 		take := func(team string, n int) protocol.Code {
 			req := &kmsg.InitProducerIDRequest{
 				TransactionalID: new(fmt.Sprint(team, n, strings.Repeat("x", 30_000))), TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1,

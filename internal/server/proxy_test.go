@@ -82,7 +82,7 @@ func TestProxyHeaderNamesTheClient(t *testing.T) {
 			slow.expect(1, want)
 			silent := x.connectFrom(balancer)
 			for range 3 { // until a deadline of the header would have passed
-				time.Sleep(headerTimeout / 2)
+				time.Sleep(5 * time.Minute)
 				slow.send(whoAmI).expect(1, want)
 				silent.send(header+whoAmI).expect(1, want)
 				header = ""
