@@ -32,16 +32,17 @@ var messages = map[facts.Kind]string{
 	facts.RecordsDeleted:    "a client deleted records",
 	facts.RetentionByTime:   "retention deleted records because of their age",
 	facts.RetentionBySize:   "retention deleted records because of their partition's size",
+	facts.RecordsTruncated:  "a replica truncated records that may have been acknowledged with acks=1",
 	facts.OffsetsSkipped:    "a consumer continued at another offset, because its own was out of range",
 	facts.ProducerStarted:   "a producer took a transactional id",
 	facts.Refused:           "a request was refused",
 }
 
 // write logs an event. An application's mistake is no fault of the node, so only an unexpected error and
-// dropped records are warnings.
+// dropped or truncated records are warnings.
 func (s *Store) write(of Resource, e *facts.Event) {
 	level, message := slog.LevelInfo, messages[e.Kind]
-	if e.Error == protocol.UnknownServerError.Name() || e.Kind == facts.RecordsDropped {
+	if e.Error == protocol.UnknownServerError.Name() || e.Kind == facts.RecordsDropped || e.Kind == facts.RecordsTruncated {
 		level = slog.LevelWarn
 	}
 	if message == "" || !s.log.Enabled(context.Background(), level) {

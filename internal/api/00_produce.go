@@ -28,9 +28,9 @@ const adminClientID = "__admin_client"
 //  1. The request is parsed by hand, so the records remain slices of the frame.
 //  2. All appends happen in request order, before the handler returns. This keeps the
 //     records of pipelined requests in order.
-//  3. acks=1 is answered after the appends. acks=all waits in the connection's queue
-//     for the high watermarks. acks=0 gets no response. A failure closes its
-//     connection, the only signal that the client can see.
+//  3. acks=1 is answered after the appends, unless the leader is about to change. acks=all
+//     waits in the connection's queue for the high watermarks. acks=0 gets no response. A
+//     failure closes its connection, the only signal that the client can see.
 //
 // Transactional batches are verified before step 2 (produce_txn.go).
 //
@@ -243,7 +243,7 @@ func (c *produceCall) write(r *Request, result *protocol.ProduceResponsePartitio
 		Topic: partition.TopicPartition().Topic, Version: c.version, Bytes: len(batch),
 		TimestampMs: batch.MaxTimestamp(), ProducerID: batch.ProducerID(), Sequence: batch.BaseSequence(),
 	})
-	if c.request.Acks == replica.AcksAll {
+	if c.request.Acks == replica.AcksAll || c.request.Acks == replica.AcksLeader && !partition.Promise(appended) {
 		if c.pending == nil {
 			c.pending = replica.NewPending()
 		}

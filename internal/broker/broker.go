@@ -215,9 +215,9 @@ func (n *Node) watch(ctx context.Context) {
 
 // shutdown closes the node in the background. Only the first call has an effect.
 //
-//  1. Heartbeats stop, because one would unfence the broker again. Then the controller
-//     approves the shutdown, so clients move to other brokers. An active controller
-//     hands over.
+//  1. The followers get the last acknowledged records. Heartbeats stop, because one would
+//     unfence the broker again. Then the controller approves the shutdown, so clients move
+//     to other brokers. An active controller hands over.
 //  2. The server sends pending responses and closes the connections.
 //  3. The services stop. Then the replicas fail their remaining waiters.
 //  4. The quorum stops, then the controller.
@@ -238,6 +238,9 @@ const answerTimeout = 5 * time.Second
 
 func (n *Node) close(orderly bool) error {
 	n.retiring.Store(true)
+	if n.server != nil && n.replicas != nil && orderly {
+		n.yield()
+	}
 	n.unmount()
 	n.schemas.close()
 	n.stop()

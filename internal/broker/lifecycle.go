@@ -137,6 +137,7 @@ func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
 		req.Features = append(req.Features, mode, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureLogEnds, MaxSupportedVersion: controller.LogEndsVersion})
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureTopicDurability})
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureStatus})
+		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureNotice})
 		req.Features = append(req.Features, controller.MemoryFeature(n.static.Ottla.MemoryMax)...)
 		req.Features = append(req.Features, n.keepsFeatures()...)
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureBalance})
@@ -321,6 +322,18 @@ func (n *Node) beat(ctx context.Context) {
 		} else if code != protocol.None {
 			pause = min(pause, probeDelay/2)
 		}
+	}
+}
+
+// yield waits until the followers have the records that this broker has acknowledged with acks=1.
+func (n *Node) yield() {
+	ctx, cancel := context.WithTimeout(context.Background(), retireTimeout)
+	defer cancel()
+	n.replicas.Yield(ctx)
+	if alone := n.replicas.Unreplicated(); alone != nil {
+		first := alone[0].TopicPartition()
+		n.env.Log.Warn("the broker stops with records of producers with acks=1 that no follower has; they are lost if another replica leads before it returns",
+			"topic", first.Topic, "partition", first.Partition, "other partitions", len(alone)-1)
 	}
 }
 

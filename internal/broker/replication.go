@@ -30,7 +30,7 @@ func (n *Node) openReplicas() {
 	n.replicas = replica.NewManager(replica.Options{
 		NodeID: n.static.NodeID, Storage: n.storage, Durability: n.static.Ottla.Durability, TopicConfig: n.topicConfig, Pause: n.pauseDisputed,
 		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs, ChooseDir: n.dirOfMove, SetBack: n.setBack.Load,
-		Repairs: n.repairs, ComparesLogs: n.comparesLogs,
+		Repairs: n.repairs, ComparesLogs: n.comparesLogs, Truncated: n.recordTruncation,
 		StoppedCleanly: func() bool { return n.previousEpoch > epochAfterLoss && !n.setBack.Load() },
 	})
 	n.replicas.Hold(n.static.HeldTopics)

@@ -37,7 +37,7 @@ func (c *Controller) RunElections(ctx context.Context) {
 
 func (c *Controller) electAll(ctx context.Context, kind election) {
 	for {
-		elected, err := submit(ctx, c, func(v *view) (outcome[int], error) {
+		elected, err := submitWithNotice(ctx, c, func(v *view) (outcome[int], error) {
 			records := timedElections(v, kind)
 			return outcome[int]{records: records, reply: len(records)}, nil
 		})

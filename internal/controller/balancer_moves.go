@@ -263,7 +263,7 @@ func (b *Balancer) end(ctx context.Context, t *metadata.Topic, n note, message s
 
 // decide tells whether the records of a decision were committed.
 func (b *Balancer) decide(ctx context.Context, decide func(*view) ([]metadata.Message, error)) bool {
-	_, err := submit(ctx, b.c, func(v *view) (out outcome[struct{}], err error) {
+	_, err := submitWithNotice(ctx, b.c, func(v *view) (out outcome[struct{}], err error) {
 		out.records, err = decide(v)
 		return out, err
 	})

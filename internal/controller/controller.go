@@ -5,7 +5,7 @@
 // a reply, and has no side effects. The files are grouped by subject:
 //
 //	topics      create_topics.go delete_topics.go partitions.go placement.go capacity.go growth.go topic_name.go
-//	leaders     elections.go balance.go alter_partition.go partition_change.go longest_log.go reassignments.go
+//	leaders     elections.go balance.go notice.go alter_partition.go partition_change.go longest_log.go reassignments.go
 //	brokers     brokers.go heartbeat.go directories.go producer_ids.go controllers.go
 //	sickness    demotion.go symptoms.go symptoms_links.go
 //	balancing   balancer.go balancer_load.go balancer_plan.go balancer_moves.go

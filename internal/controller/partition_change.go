@@ -106,7 +106,7 @@ func (c *partitionChange) build() *metadata.PartitionChangeRecord {
 	}
 	c.recordLastLeader(m)
 	c.recordAssignment(m)
-	if unchanged(m) {
+	if m.Empty() {
 		return nil
 	}
 	return m
@@ -252,12 +252,6 @@ func (c *partitionChange) recordAssignment(m *metadata.PartitionChangeRecord) {
 	if !slices.Equal(c.adding, c.old.Adding) {
 		m.AddingReplicas = list(c.adding)
 	}
-}
-
-func unchanged(m *metadata.PartitionChangeRecord) bool {
-	return m.ISR == nil && m.Leader == metadata.NoLeaderChange && m.Replicas == nil && m.RemovingReplicas == nil &&
-		m.AddingReplicas == nil && m.LeaderRecoveryState == -1 && m.Directories == nil &&
-		m.EligibleLeaderReplicas == nil && m.LastKnownELR == nil
 }
 
 // list returns a non-nil copy of ids. In a change record, an empty list means "now

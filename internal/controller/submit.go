@@ -109,15 +109,15 @@ func (c *Controller) wait(ctx context.Context, w *waiter) error {
 	}
 }
 
-// submitWithin is submit for requests that carry a timeout. As in Kafka, a request
-// with a timeout of 0 or less fails without being processed.
+// submitWithin is submitWithNotice for the requests of clients, which carry a timeout. As in
+// Kafka, a request with a timeout of 0 or less fails without being processed.
 func submitWithin[R any](ctx context.Context, c *Controller, timeoutMs int32, decide func(*view) (outcome[R], error)) (reply R, err error) {
 	if timeoutMs <= 0 {
 		return reply, protocol.RequestTimedOut
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(timeoutMs)*time.Millisecond)
 	defer cancel()
-	return submit(ctx, c, decide)
+	return submitWithNotice(ctx, c, decide)
 }
 
 func decideAndPropose[R any](ctx context.Context, c *Controller, decide func(*view) (outcome[R], error)) (w *waiter, reply R, err error) {

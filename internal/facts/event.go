@@ -102,6 +102,9 @@ const (
 	// RetentionByTime and RetentionBySize are deletions by retention, with Offsets as for RecordsDeleted.
 	RetentionByTime Kind = "retention_by_time"
 	RetentionBySize Kind = "retention_by_size"
+	// RecordsTruncated counts Records that a replica has removed after a failover, and that a producer with acks=1
+	// may take for stored. Offsets has the end of those records, and the new end of the log.
+	RecordsTruncated Kind = "records_truncated"
 	// OffsetsSkipped is a reader that got OFFSET_OUT_OF_RANGE at Offsets.From, and continued at Offsets.To.
 	OffsetsSkipped Kind = "offsets_skipped"
 )

@@ -147,6 +147,7 @@ func (e *editor) partitionChange(m *PartitionChangeRecord) error {
 	}
 	next := *old
 	next.PartitionEpoch++
+	next.Notified = m.Empty()
 	if m.Leader != NoLeaderChange {
 		next.Leader = m.Leader
 		next.LeaderEpoch++
@@ -172,6 +173,13 @@ func (e *editor) partitionChange(m *PartitionChangeRecord) error {
 	}
 	e.putPartition(t, &next)
 	return nil
+}
+
+// Empty tells whether the record sets no field of its partition.
+func (m *PartitionChangeRecord) Empty() bool {
+	return m.ISR == nil && m.Leader == NoLeaderChange && m.Replicas == nil && m.RemovingReplicas == nil &&
+		m.AddingReplicas == nil && m.LeaderRecoveryState == -1 && m.Directories == nil &&
+		m.EligibleLeaderReplicas == nil && m.LastKnownELR == nil
 }
 
 // clearELR empties the ELRs of one topic or of all topics without a new

@@ -94,6 +94,9 @@ type Partition struct {
 	// Recovering is set after an unclean election until the leader has
 	// recovered.
 	Recovering bool
+	// Notified is set if the last change had no field. That tells the leader that the controller is
+	// about to replace it. A snapshot does not keep it.
+	Notified bool
 }
 
 // Directory returns the log dir id of the replica on a broker; ok is false if
@@ -106,7 +109,7 @@ func (p *Partition) Directory(broker int32) (id UUID, ok bool) {
 	return p.Directories[i], true
 }
 
-// Equal compares all fields.
+// Equal compares all fields that a snapshot keeps.
 func (p *Partition) Equal(q *Partition) bool {
 	return p == q || p.ID == q.ID && p.Leader == q.Leader && p.LeaderEpoch == q.LeaderEpoch &&
 		p.PartitionEpoch == q.PartitionEpoch && p.Recovering == q.Recovering &&

@@ -92,6 +92,9 @@ func (p *Partition) ReplicaFetched(from Member, at Position) error {
 	if !r.inSync {
 		p.approach(r, moved)
 	}
+	if p.held {
+		p.offer()
+	}
 	if tell || r.awaited > 0 {
 		p.activate()
 	}

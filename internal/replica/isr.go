@@ -36,7 +36,7 @@ func (p *Proposal) removes(id int32) bool {
 func (p *Partition) Proposal() *Proposal {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed != nil {
+	if p.closed != nil || p.held {
 		return nil
 	}
 	return p.proposal
@@ -78,9 +78,11 @@ func (p *Partition) propose(add []Member, remove []int32) {
 	}
 	p.proposal = &Proposal{LeaderEpoch: p.state.leaderEpoch, PartitionEpoch: p.state.partitionEpoch, ISR: append(isr, add...)}
 	p.activate()
-	if p.options.Replicator != nil {
-		p.options.Replicator.Proposed(p)
+	m := p.state.source
+	if p.role.is(leading) && (m.Notified || slices.Contains(m.Removing, p.node) || slices.Contains(remove, p.node)) {
+		p.yield()
 	}
+	p.offer()
 }
 
 // setState replaces the state with a newer one from the metadata, and updates the list of followers. A
@@ -90,7 +92,7 @@ func (p *Partition) setState(next *state) {
 	proposal := p.proposal
 	p.state = next
 	if decided {
-		p.proposal = nil
+		p.proposal, p.held = nil, false
 	}
 	if next.leader != p.node {
 		return
@@ -126,7 +128,7 @@ func (p *Partition) setState(next *state) {
 }
 
 // isrChanged acts on a new state. It advances the high watermark, fails the waiting produce requests if
-// the ISR is too small, and proposes the followers that have caught up.
+// the ISR is too small, proposes the followers that have caught up, and answers a notice.
 func (p *Partition) isrChanged() {
 	p.advance()
 	p.mu.Lock()
@@ -135,6 +137,9 @@ func (p *Partition) isrChanged() {
 		failed = p.acks.takeAll()
 	}
 	p.expand()
+	if p.role.is(leading) && p.state.source.Notified && p.proposal == nil {
+		p.propose(nil, nil)
+	}
 	if p.role.is(leading) && p.options.image().MayLackMarkers(p.state.source) {
 		p.endIdleRecovery() // transactions cannot commit until the recovery has ended
 	}
@@ -261,7 +266,8 @@ func (p *Partition) Check(now, lagMax time.Duration) (stalled time.Duration, rem
 	}
 	stalled = max(p.stalls.writes.observe(now, p.appending > 0, p.appended), p.stalls.flushes.observe(now, flushing, flushed))
 	p.allowHandOver(now, end)
-	if lagging := p.checkFollowers(now, lagMax, end); lagging != nil && p.role.is(leading) && p.proposal == nil {
+	lagging := append(p.checkFollowers(now, lagMax, end), p.checkYield()...)
+	if lagging != nil && p.role.is(leading) && (p.proposal == nil || p.held) {
 		p.propose(nil, lagging)
 		removed = lagging
 	}

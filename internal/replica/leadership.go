@@ -45,6 +45,7 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 	p.setState(next)
 	var late []*ackWait
 	if !lead {
+		p.yielding = 0
 		late = p.acks.takeAll() // these began to wait while resign waited for the appends
 	}
 	switch {

@@ -20,6 +20,7 @@ import (
 	"sync/atomic"
 
 	"ottla/internal/config"
+	"ottla/internal/facts"
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
 	"ottla/internal/repairs"
@@ -54,6 +55,8 @@ type Options struct {
 	StoppedCleanly func() bool
 	// Repairs is told of each damaged file that a replica has got over, and of the records that it has kept.
 	Repairs *repairs.Log
+	// Truncated is told of removed records that may have been acknowledged with acks=1. It may be nil.
+	Truncated func(facts.Offsets)
 	// Replicator talks to the other nodes; nil: there are none.
 	Replicator Replicator
 
@@ -65,6 +68,8 @@ type Options struct {
 	image  func() *metadata.Image
 	active *activeList
 	cuts   *cuts
+	// stopping is set by Manager.Yield.
+	stopping *atomic.Bool
 }
 
 // Replicator does the network part of replication (package replication). Its
@@ -140,7 +145,7 @@ func NewManager(o Options) *Manager {
 	m.leaderless, m.doubts = map[key]leaderless{}, map[key]*doubt{}
 	m.image.Store(metadata.Empty())
 	m.deleted = topicsOnDisk(o.Storage)
-	m.options.image, m.options.active = m.image.Load, new(activeList)
+	m.options.image, m.options.active, m.options.stopping = m.image.Load, new(activeList), new(atomic.Bool)
 	m.options.cuts = &cuts{elections: map[partitionID]elections{}}
 	m.elected, m.moved = make(chan struct{}), make(chan struct{}, 1)
 	return m

@@ -67,6 +67,12 @@ type Partition struct {
 	lacksEnd bool
 	// active is true while a call of Check is due; see activeList.
 	active bool
+	// yielding is the number of calls of Check for which this leader still yields; see yield.go.
+	yielding int8
+	// held is true while the proposal waits for followers, and has not been sent.
+	held bool
+	// promised is the end of the records that this node may have acknowledged with acks=1.
+	promised int64
 	// closed is the reason why the partition is no longer served: it was
 	// deleted, or its log dir is offline.
 	closed error
@@ -133,6 +139,9 @@ func newPartition(tp storage.TopicPartition, o *Options, log *storage.Log) *Part
 	p.setDurability(new(log.Config()))
 	// After a power loss a checkpoint may be ahead of the log (P1).
 	p.hw.Store(min(max(log.HighWatermark(), log.StartOffset()), log.EndOffset()))
+	if o.StoppedCleanly != nil && !o.StoppedCleanly() {
+		p.promised = log.EndOffset()
+	}
 	log.NotifyFlushed(p.flushed)
 	return p
 }

@@ -59,7 +59,7 @@ func (s *Service) checkEach(partitions []*replica.Partition) (stalled *replica.P
 	}
 	if shrunk != nil {
 		first := shrunk[0].TopicPartition()
-		s.o.Log.Warn("removing followers from the ISR: they lag by more than replica.lag.time.max.ms",
+		s.o.Log.Warn("removing followers from the ISR: they lag by more than replica.lag.time.max.ms, or hold up a change of the leader",
 			"topic", first.Topic, "partition", first.Partition, "other partitions", len(shrunk)-1, "followers", slices.Sorted(maps.Keys(followers)))
 	}
 	return stalled

@@ -1,0 +1,130 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"ottla/internal/facts"
+	"ottla/internal/storage"
+	"ottla/internal/xsync"
+)
+
+// A leader answers a producer with acks=1 before its followers have the records, so the next leader may
+// lack them. Before a planned change, the leader therefore yields:
+//
+//  1. It answers acks=1 like acks=all, so it makes no further promise.
+//  2. It holds its next proposal back, or its stop, until the ISR has all that it has promised.
+//  3. If a follower takes too long, it proposes the ISR without that follower, which then is not elected.
+//
+// A leader yields when its broker stops, when the controller has given notice, and when its own proposal
+// may end its leadership.
+//
+// Rejected: letting the new leader fetch the old one's last records. The partition would have no leader
+// meanwhile, and the old leader could neither stop nor delete its log.
+
+// These times are counted in calls of Check.
+const (
+	// yieldChecks is how long a leader yields. It covers the controller's wait for all other leaders.
+	yieldChecks = 20
+	// patientChecks is how long it waits for a follower.
+	patientChecks = 6
+)
+
+// Promise must precede the answer to a producer with acks=1. If it returns false, the producer must wait
+// with a Pending.
+func (p *Partition) Promise(a storage.Appended) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	hasHeir := func(r followerState) bool { return r.counts() }
+	if !p.role.is(leading) || a.LeaderEpoch < p.state.ledSince || p.yields() && slices.ContainsFunc(p.followers, hasHeir) {
+		return false
+	}
+	p.promised = max(p.promised, a.LastOffset+1)
+	return true
+}
+
+// yields is called with mu held, like the next four methods.
+func (p *Partition) yields() bool { return p.yielding > 0 || p.options.stopping.Load() }
+
+func (p *Partition) yield() {
+	p.yielding = yieldChecks
+	p.activate()
+}
+
+// lacking returns the followers that may be elected, although they lack a promised record.
+func (p *Partition) lacking() (ids []int32) {
+	for i := range p.followers {
+		if r := &p.followers[i]; (r.inSync || r.proposed) && max(r.offset, p.hw.Load()) < p.promised {
+			ids = append(ids, r.id)
+		}
+	}
+	return ids
+}
+
+// offer has the proposal sent, or holds it back while it would let a follower lead too early.
+func (p *Partition) offer() {
+	p.held = p.yielding > 0 && slices.ContainsFunc(p.lacking(), func(id int32) bool { return !p.proposal.removes(id) })
+	if !p.held && p.options.Replicator != nil {
+		p.options.Replicator.Proposed(p)
+	}
+}
+
+// checkYield is part of Check. It returns the followers for which a leader that yields waits no longer.
+func (p *Partition) checkYield() []int32 {
+	if p.yielding == 0 {
+		return nil
+	}
+	p.activate()
+	if p.yielding--; p.yielding >= yieldChecks-patientChecks {
+		return nil
+	}
+	return p.lacking()
+}
+
+// Yield prepares the stop of the broker. It returns when the followers in sync have every record that this
+// node has acknowledged, or when ctx is done. From then on, no producer is answered before they have.
+func (m *Manager) Yield(ctx context.Context) {
+	m.options.stopping.Store(true)
+	waiting := slices.Collect(m.All())
+	for attempt := range (xsync.Backoff{First: time.Millisecond, Max: 50 * time.Millisecond}).Attempts(ctx) {
+		waiting = slices.DeleteFunc(waiting, func(p *Partition) bool {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			done := !p.role.is(leading) || p.lacking() == nil
+			if !done && attempt == 0 {
+				p.yield()
+			}
+			return done
+		})
+		if len(waiting) == 0 {
+			return
+		}
+	}
+}
+
+// Unreplicated lists the partitions with acknowledged records that may be only on this node, although
+// they have other replicas.
+func (m *Manager) Unreplicated() (partitions []*Partition) {
+	for p := range m.All() {
+		p.mu.Lock()
+		copied := func(r followerState) bool { return r.offset >= p.promised }
+		if p.role.is(leading) && p.hw.Load() < p.promised && len(p.followers) > 0 && !slices.ContainsFunc(p.followers, copied) {
+			partitions = append(partitions, p)
+		}
+		p.mu.Unlock()
+	}
+	return partitions
+}
+
+// breakPromises reports the promised records that a truncation has removed.
+func (f *Follower) breakPromises() {
+	p, end := f.Partition, f.Log.EndOffset()
+	p.mu.Lock()
+	promised := p.promised
+	p.promised = min(promised, end)
+	p.mu.Unlock()
+	if end < promised && p.options.Truncated != nil {
+		p.options.Truncated(facts.Offsets{Topic: p.tp.Topic, Partition: p.tp.Partition, From: promised, To: end})
+	}
+}
