@@ -87,6 +87,13 @@ func (h *Handler) answerTags(ctx context.Context, r *Request, req *kmsg.Metadata
 	if _, asked := r.privateTag(req, protocol.ImageTag); asked && h.staleness() < Stale {
 		return setJSONTag(r, &resp.UnknownTags, protocol.ImageTag, h.Controller.Image().Offset)
 	}
+	if erasure, asked := r.privateTag(req, protocol.ErasureTag); asked && h.NoteErasure != nil {
+		var problem []byte
+		if err := h.noteErasure(ctx, r, erasure); err != nil {
+			problem = []byte(err.Error())
+		}
+		resp.UnknownTags.Set(protocol.ErasureTag, problem)
+	}
 	if query, asked := r.privateTag(req, protocol.FactsTag); asked && h.Activity != nil {
 		return h.addFacts(ctx, r, query, resp)
 	}

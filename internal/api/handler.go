@@ -28,6 +28,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
 	"ottla/internal/mirror/link"
+	"ottla/internal/protocol"
 	"ottla/internal/quota"
 	"ottla/internal/raft"
 	"ottla/internal/replica"
@@ -84,6 +85,8 @@ type Handler struct {
 	Troubles func() map[string][]string
 	// BucketCommand is nil without a bucket.
 	BucketCommand func(context.Context, health.BucketCommand) error
+	// NoteErasure keeps restores from bringing an erased key back. It may be nil.
+	NoteErasure func(context.Context, protocol.Erasure) error
 	// Mirrors describes this broker's part in the mirrors. MirrorCommand carries out a command of 'ottla mirror'.
 	Mirrors       func(refresh bool) []link.Status
 	MirrorCommand func(context.Context, *link.Command) (*link.Result, error)

@@ -11,8 +11,8 @@ import (
 	"ottla/internal/service"
 )
 
-// toController has two requests: an empty one, answered by an offset (newestImage), and a topic id,
-// a bool and a string (reportRestore).
+// toController has three requests: an empty one, answered by an offset (newestImage); a topic id,
+// a bool and a string (reportRestore); and an erasureChange.
 var toController = service.Route{Key: protocol.BackupRequest, ToController: true}
 
 // ServeAsController lets a node answer the backup of the brokers. It needs no bucket for that.
@@ -23,7 +23,11 @@ func ServeAsController(router *service.Router, c *controller.Controller) {
 			return kbin.AppendInt64(nil, offset), err
 		}
 		r := kbin.Reader{Src: body}
-		topic, done, problem := r.Uuid(), r.Bool(), r.String()
+		topic := r.Uuid()
+		if topic == (metadata.UUID{}) {
+			return nil, serveErasures(ctx, c, r.Src)
+		}
+		done, problem := r.Bool(), r.String()
 		if err := r.Complete(); err != nil {
 			return nil, err
 		}

@@ -37,6 +37,8 @@ type expiry struct {
 	sweptBelow int64
 	// nextSweep is the Elapsed at which that sweep is repeated, for delayed uploads.
 	nextSweep time.Duration
+	// nextForget is the Elapsed at which forgetErasures looks again.
+	nextForget time.Duration
 }
 
 // due is step 1. It returns the lowest series that stays.

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -34,9 +35,13 @@ func (s *Service) fillTopic(ctx context.Context, id metadata.UUID, led []*replic
 		return errNewLeaders
 	}
 	from, _ := img.Config(metadata.ResourceTopic, t.Name, config.RestoreFrom)
+	from, withErased := strings.CutSuffix(from, point.WithErased)
 	src, err := s.readSource(ctx, root, from)
 	if err != nil {
 		return err
+	}
+	if !withErased {
+		src.erased = src.point.ErasedSince(img)
 	}
 	if len(src.keys) > t.NumPartitions() {
 		return fmt.Errorf("%s has more partitions than %s: add them", from, t.Name)
@@ -73,7 +78,8 @@ type filler struct {
 func (f *filler) fill(ctx context.Context, root objstore.Store, from extent.Key) error {
 	p := f.source.point
 	f.start = p.Partitions[from].Start
-	err := p.ReadAll(ctx, root, map[extent.Key]int64{from: f.to.Log().EndOffset()}, func(_ extent.Key, batches []byte) error { return f.append(ctx, batches) })
+	sink := f.source.erased.Filter(f.o.Codecs, func(_ extent.Key, batches []byte) error { return f.append(ctx, batches) })
+	err := p.ReadAll(ctx, root, map[extent.Key]int64{from: f.to.Log().EndOffset()}, sink)
 	if err != nil {
 		return err
 	}

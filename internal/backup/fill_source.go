@@ -18,6 +18,7 @@ type fillSource struct {
 	keys []extent.Key
 	// commits decides a transaction that is open at the end of an old partition.
 	commits func(k extent.Key, producerID int64) bool
+	erased  point.Erased
 }
 
 // key returns one without records for a partition that the source lacks.
@@ -48,7 +49,7 @@ func (s *Service) readSource(ctx context.Context, root objstore.Store, from stri
 		return nil, fmt.Errorf("the point %s has no topic %s", topic.Point, topic.Name)
 	}
 	unfinished, err := s.unfinished(ctx, root, p)
-	return &fillSource{p, p.KeysOf(topic.Name), func(k extent.Key, producerID int64) bool {
+	return &fillSource{point: p, keys: p.KeysOf(topic.Name), commits: func(k extent.Key, producerID int64) bool {
 		_, stale := p.Change.Stale[k] // the log may decide a later transaction of the producer
 		return !stale && unfinished.Commits(producerID)
 	}}, err
@@ -76,5 +77,6 @@ func readAsideSource(ctx context.Context, root objstore.Store, name string) (*fi
 			return nil, err
 		}
 	}
-	return &fillSource{p, []extent.Key{k}, func(_ extent.Key, producerID int64) bool { return footer.Committed(head.End, producerID) }}, nil
+	commits := func(_ extent.Key, producerID int64) bool { return footer.Committed(head.End, producerID) }
+	return &fillSource{point: p, keys: []extent.Key{k}, commits: commits}, nil
 }

@@ -130,5 +130,5 @@ func (l *leadership) maintainOnce(ctx context.Context, k *checker, e *expiry) er
 			e.checked = oldest
 		}
 	}
-	return e.sweep(ctx, x.Oldest)
+	return errors.Join(e.sweep(ctx, x.Oldest), e.forgetErasures(ctx))
 }

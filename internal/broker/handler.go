@@ -1,10 +1,14 @@
 package broker
 
 import (
+	"context"
+
 	"ottla/internal/api"
+	"ottla/internal/backup"
 	"ottla/internal/clientmetrics"
 	"ottla/internal/config"
 	"ottla/internal/iosched"
+	"ottla/internal/protocol"
 	"ottla/internal/replication"
 	"ottla/internal/service"
 )
@@ -34,6 +38,7 @@ func (n *Node) initBrokerHandler() {
 	h.AskControllers = n.askControllers
 	h.LagHistory, h.TotalLag, h.Troubles = n.lags.Of, n.lags.Total, n.groupTroubles
 	h.Mirrors, h.MirrorCommand, h.OfferCut = n.mirrors.Answer, n.mirrors.Do, n.mirrors.Offer
+	h.NoteErasure = func(ctx context.Context, e protocol.Erasure) error { return backup.NoteErasure(ctx, n.router, e) }
 	if n.backup != nil {
 		h.BucketCommand = n.backup.Do
 	}

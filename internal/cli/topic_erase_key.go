@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,7 +21,8 @@ func (a *App) topicEraseKey(l *link) *cobra.Command {
 		Short: "Write a tombstone to each partition that has a value of a key",
 		Long: "Write a tombstone to each partition of a compacted topic that has a value of a key. Compaction then erases\n" +
 			"the values. The command reads the whole topic, so it does not matter which client wrote the key, or how many\n" +
-			"partitions the topic had then. Without --execute the command only shows where the key is.\n\n" +
+			"partitions the topic had then. A restore from an earlier point leaves the key out. Without --execute the\n" +
+			"command only shows where the key is.\n\n" +
 			"Give KEY as to `ottla get`. The exit code is 3 if no record has the key.",
 		Args:              usageArgs(cobra.ExactArgs(2)),
 		ValidArgsFunction: a.completeTopics(func() *link { return l }, 1),
@@ -58,23 +60,44 @@ func (a *App) runEraseKey(ctx context.Context, f *getFlags, topic, text string, 
 	if err != nil {
 		return searchFailure(err)
 	}
-	if len(keys) == 0 {
-		return fmt.Errorf("%w: no record in topic %s has this key", client.ErrNoValue, topic)
-	}
-	var tombstones []*kgo.Record
-	for _, k := range keys {
-		if !k.Deleted {
-			tombstones = append(tombstones, k.Tombstone(topic))
-		}
-	}
 	if execute {
 		writing, cancel := context.WithTimeout(ctx, f.link.timeout)
 		defer cancel()
-		if err := client.ProduceAll(writing, cl, tombstones); err != nil {
-			return fmt.Errorf("not all tombstones were written: %s. Run the command again to write the rest", client.Explain(err))
+		if err := erase(writing, cl, topic, key, keys); err != nil {
+			return err
 		}
 	}
-	return a.printErasure(topic, keys, len(tombstones), execute)
+	if len(keys) == 0 {
+		return fmt.Errorf("%w: no record in topic %s has this key", client.ErrNoValue, topic)
+	}
+	return a.printErasure(topic, keys, execute)
+}
+
+// erase writes the missing tombstones, and records the erasure. It does the latter even if the topic has
+// no record of the key, because a restore point may.
+func erase(ctx context.Context, cl *kgo.Client, topic string, key client.Key, found []client.StoredKey) error {
+	var tombstones []*kgo.Record
+	var erased []client.StoredKey
+	for _, k := range found {
+		if k.Deleted {
+			erased = append(erased, k)
+		} else {
+			tombstones = append(tombstones, k.Tombstone(topic))
+		}
+	}
+	if err := client.ProduceAll(ctx, cl, tombstones); err != nil {
+		return fmt.Errorf("not all tombstones were written: %s. Run the command again to write the rest", client.Explain(err))
+	}
+	for _, r := range tombstones {
+		erased = append(erased, client.StoredKey{Partition: r.Partition, Key: r.Key, Offset: r.Offset})
+	}
+	if len(found) == 0 {
+		erased = []client.StoredKey{{Partition: -1, Key: key.Bytes}}
+	}
+	if err := client.NoteErasure(ctx, cl, topic, erased); err != nil {
+		return fmt.Errorf("the key has its tombstones, but a restore would bring it back, because the erasure is not recorded: %s. Run the command again", client.Explain(err))
+	}
+	return nil
 }
 
 // checkCompaction refuses a topic in which a tombstone would erase nothing.
@@ -90,7 +113,8 @@ func (a *App) checkCompaction(topic string, c client.Compaction) error {
 	return nil
 }
 
-func (a *App) printErasure(topic string, keys []client.StoredKey, tombstones int, execute bool) error {
+func (a *App) printErasure(topic string, keys []client.StoredKey, execute bool) error {
+	tombstones := len(slices.DeleteFunc(slices.Clone(keys), func(k client.StoredKey) bool { return k.Deleted }))
 	result := struct {
 		Topic      string             `json:"topic"`
 		Found      []client.StoredKey `json:"found"`

@@ -3,6 +3,8 @@ package client
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"maps"
 	"math"
 	"slices"
@@ -13,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/fetch"
+	"ottla/internal/protocol"
 	"ottla/internal/schemaregistry/format"
 )
 
@@ -75,6 +78,29 @@ func collectKeys(ctx context.Context, cl *kgo.Client, q KeyQuery) ([]StoredKey, 
 	return slices.SortedFunc(maps.Values(newest), func(a, b StoredKey) int {
 		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
 	}), nil
+}
+
+// NoteErasure tells the cluster that keys are erased, so that no restore brings them back. Each has the
+// offset of its tombstone. Apache Kafka ignores it, and has no restore points.
+func NoteErasure(ctx context.Context, cl *kgo.Client, topic string, keys []StoredKey) error {
+	erasure := protocol.Erasure{Topic: topic}
+	for _, k := range keys {
+		erasure.Keys = append(erasure.Keys, protocol.ErasedKey{Hash: protocol.HashKey(k.Key), Partition: k.Partition, Offset: k.Offset})
+	}
+	text, err := json.Marshal(erasure)
+	if err != nil {
+		return err
+	}
+	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
+	req.UnknownTags.Set(protocol.ErasureTag, text)
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	if problem, _ := protocol.Tag(&resp.UnknownTags, protocol.ErasureTag); len(problem) > 0 {
+		return errors.New(string(problem))
+	}
+	return nil
 }
 
 // Compaction is how a topic is compacted.

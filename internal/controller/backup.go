@@ -59,6 +59,8 @@ func checkRestoreConfig(v *view, name string, created bool) error {
 		return protocol.Errorf(protocol.InvalidConfig, "Only 'ottla restore' changes %s. Wait until the topic is restored, or delete it.", name)
 	case name == config.RestoreFrom && v.img.TopicByName(metadata.TierTopic) == nil:
 		return protocol.Errorf(protocol.InvalidConfig, "This cluster has no restore points, so %s cannot be set.", name)
+	case name == config.RestoreFrom:
+		return checkErasuresApply(v)
 	}
 	return nil
 }

@@ -129,6 +129,8 @@ const (
 	// ResourceTopicPolicies is also Ottla's own, but the APIs for configs describe and alter it. Its only
 	// resource has an empty name, and its configs are topicrule.Policies.
 	ResourceTopicPolicies ResourceType = 105
+	// ResourceErasures has the name of a topic, and an Erasure in each config. No API describes it.
+	ResourceErasures ResourceType = 106
 )
 
 // ConfigResource names a resource that has configs. The broker resource with an

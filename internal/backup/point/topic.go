@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
@@ -19,8 +20,12 @@ type Topic struct {
 
 func (t Topic) String() string { return t.Point.String() + "/" + t.Name }
 
-// ParseTopic is the inverse of Topic.String.
+// WithErased ends a value of ottla.restore.from if erased keys shall come back too.
+const WithErased = "+erased"
+
+// ParseTopic is the inverse of Topic.String. It ignores WithErased.
 func ParseTopic(text string) (Topic, error) {
+	text = strings.TrimSuffix(text, WithErased)
 	name, ok := ParseName(path.Dir(text))
 	if !ok {
 		return Topic{}, fmt.Errorf("%q is not POINT/TOPIC", text)

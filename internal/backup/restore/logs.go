@@ -53,7 +53,7 @@ func (r *restorer) fillLogs(ctx context.Context, m *storage.Manager) error {
 		logs[k] = log
 		r.done.Add(log.Size())
 	}
-	sink := func(k extent.Key, batches []byte) error { return r.append(logs[k], k, batches) }
+	sink := r.erased.Filter(r.codecs, func(k extent.Key, batches []byte) error { return r.append(logs[k], k, batches) })
 	err := xsync.Each(ctx, workers, r.own, func(ctx context.Context, k extent.Key) error {
 		if err := r.begin(ctx, logs[k], k); err != nil {
 			return err

@@ -42,6 +42,8 @@ type Plan struct {
 	// sorted. All nodes skip just these, also if one is back, so that replicas are equal.
 	AllowLoss bool
 	Lost      []uint64
+	// Erasures is the point that knows which keys to leave out, or zero if there are none.
+	Erasures point.Name
 }
 
 // NewPlan makes the plan on the first node. Without brokers, the voters of its configuration are
@@ -96,18 +98,22 @@ func (p Plan) voter() raft.ReplicaKey {
 	return raft.ReplicaKey{NodeID: p.First, DirectoryID: p.dirID(p.First, 0)}
 }
 
-// The version changes when the same plan would give other folders. A plan without racks keeps the first.
-const planVersion, planWithRacks = 1, 2
+// The version changes when the same plan would give other folders. A plan without racks and erasures
+// keeps the first; each of them adds its number.
+const planVersion, planWithRacks, planWithErasures = 1, 1, 2
 
 // String returns the plan as one word with a checksum.
 func (p Plan) String() string {
 	b := kbin.AppendBool(kbin.AppendUuid([]byte{planVersion}, p.Seed), p.SeparateDir)
 	if len(p.Racks) > 0 {
-		b[0] = planWithRacks
+		b[0] += planWithRacks
 	}
-	for _, n := range []int64{p.Point.Series.Number, int64(p.Point.Series.Random), p.Point.Number, p.Point.Time, int64(p.First), int64(len(p.Brokers))} {
-		b = kbin.AppendVarlong(b, n)
+	b = appendName(b, p.Point)
+	if p.Erasures != (point.Name{}) {
+		b[0] += planWithErasures
+		b = appendName(b, p.Erasures)
 	}
+	b = kbin.AppendVarlong(kbin.AppendVarlong(b, int64(p.First)), int64(len(p.Brokers)))
 	for _, id := range p.Brokers {
 		b = kbin.AppendVarint(b, id)
 	}
@@ -116,6 +122,17 @@ func (p Plan) String() string {
 	}
 	b = p.appendChoices(b)
 	return base64.RawURLEncoding.EncodeToString(kbin.AppendUint32(b, point.Checksum(b)))
+}
+
+func appendName(b []byte, name point.Name) []byte {
+	for _, n := range []int64{name.Series.Number, int64(name.Series.Random), name.Number, name.Time} {
+		b = kbin.AppendVarlong(b, n)
+	}
+	return b
+}
+
+func readName(r *kbin.Reader) point.Name {
+	return point.Name{Series: point.Series{Number: r.Varlong(), Random: uint64(r.Varlong())}, Number: r.Varlong(), Time: r.Varlong()}
 }
 
 // appendChoices adds nothing to a plan without any, so that it gives the ids that it always gave.
@@ -145,14 +162,17 @@ func (p *Plan) readChoices(r *kbin.Reader) {
 func ParsePlan(text string) (p Plan, _ error) {
 	b, _ := base64.RawURLEncoding.DecodeString(text) // the comparison finds all errors
 	r := kbin.Reader{Src: b}
-	version := r.Int8()
+	parts := r.Int8() - planVersion
 	p.Seed, p.SeparateDir = r.Uuid(), r.Bool()
-	p.Point = point.Name{Series: point.Series{Number: r.Varlong(), Random: uint64(r.Varlong())}, Number: r.Varlong(), Time: r.Varlong()}
+	p.Point = readName(&r)
+	if parts&planWithErasures != 0 {
+		p.Erasures = readName(&r)
+	}
 	p.First = r.Varint()
 	for n := r.Varint(); n > 0 && r.Ok(); n-- {
 		p.Brokers = append(p.Brokers, r.Varint())
 	}
-	for i := 0; version == planWithRacks && i < len(p.Brokers); i++ {
+	for i := 0; parts&planWithRacks != 0 && i < len(p.Brokers); i++ {
 		p.Racks = append(p.Racks, r.CompactString())
 	}
 	p.readChoices(&r)

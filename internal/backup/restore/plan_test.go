@@ -19,6 +19,7 @@ func TestPlanOfAnEarlierReleaseGivesTheSameIDs(t *testing.T) {
 
 func TestPlanKeepsItsChoices(t *testing.T) {
 	p := Plan{Point: point.Name{Time: 5}, Brokers: []int32{1, 2}, Scanned: "a/b", Topics: []string{"x", "y"}, AllowLoss: true, Lost: []uint64{1, 1 << 63}}
+	p.Erasures, p.Racks = point.Name{Number: 7, Time: 9}, []string{"a", "b"}
 	if got, err := ParsePlan(p.String()); err != nil || !reflect.DeepEqual(got, p) {
 		t.Errorf("got %+v, %v", got, err)
 	}

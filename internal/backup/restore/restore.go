@@ -32,6 +32,8 @@ type Options struct {
 	// Draft says that the plan is new. Node checks that its objects exist, and adds what it finds
 	// in the bucket. The other nodes need Report.Plan.
 	Draft bool
+	// WithErased makes a new plan bring erased keys back.
+	WithErased bool
 	// Source is the root of the old cluster, which is only read. Target is the whole bucket of
 	// the new one, if it has one.
 	Source, Target objstore.Store
@@ -68,6 +70,10 @@ type Report struct {
 	// Lost are the offsets that Plan.AllowLoss skips, on all nodes.
 	Lost  []Loss  `json:"lost"`
 	Stale []Stale `json:"stale_partitions"`
+	// ErasedKeys counts the keys that are left out, because they were erased after the point.
+	ErasedKeys int `json:"erased_keys"`
+	// Compacted is set if other deletions of keys may be undone.
+	Compacted bool `json:"-"`
 	// Warnings say what the new cluster lacks, and which guarantees do not hold.
 	Warnings []string `json:"warnings"`
 	Plan     Plan     `json:"-"`
@@ -84,6 +90,7 @@ type restorer struct {
 	// own are the partitions of this node. Those in tiered keep their heads in the bucket.
 	own    []extent.Key
 	tiered map[extent.Key]extent.Head
+	erased point.Erased
 	// scanned is set if the point was made from the extents.
 	scanned map[extent.Key]*scanned
 	// gaps are the lost offsets, in order. fillers stand for them in the heads of tiered.
@@ -111,7 +118,7 @@ func Node(ctx context.Context, o Options) (_ *Report, err error) {
 	if err := cmp.Or(o.Plan.check(o.Config), r.checkFolders()); err != nil {
 		return nil, err
 	}
-	for _, step := range []func(context.Context) error{r.readPoint, r.selectTopics, r.checkUnreadable, r.survey, r.skipLost} {
+	for _, step := range []func(context.Context) error{r.readPoint, r.selectTopics, r.findErased, r.findTiered, r.checkUnreadable, r.survey, r.skipLost} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -178,6 +185,7 @@ func (r *restorer) report() *Report {
 		Point: r.Plan.Point.String(), Time: r.Plan.Point.UTC(), ClusterID: r.clusterID(), Brokers: r.Plan.Brokers,
 		Topics: r.point.Image.NumTopics(), Partitions: len(r.point.Partitions), Tiered: []string{}, Fewer: []string{},
 		NodeID: r.Config.NodeID, Replicas: len(r.own), Lost: r.losses(), Plan: r.Plan,
+		ErasedKeys: r.erased.Count(), Compacted: r.hasCompacted(),
 	}
 	if r.Plan.Scanned != "" {
 		rep.Point = ""

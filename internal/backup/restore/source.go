@@ -3,6 +3,7 @@ package restore
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"ottla/internal/backup/point"
@@ -35,35 +36,49 @@ func NameReadable(ctx context.Context, root objstore.Store, names []point.Name, 
 	if !extent.IsDamage(damage) {
 		return damage
 	}
-	for _, series := range slices.Backward(point.BySeries(names)) {
-		var newest point.Name
-		for p, err := range point.Replay(ctx, root, series) {
-			if err == nil {
-				newest = p.Name
-			} else if !extent.IsDamage(err) {
-				return err
-			}
-		}
-		if newest != (point.Name{}) {
-			return fmt.Errorf("%s. The newest point that can be read is %s. To restore it, give --at %s", damage.Error(), newest, newest.UTC().Format(timeFormat))
-		}
+	switch newest, err := newestReadable(ctx, root, names); {
+	case err != nil:
+		return err
+	case newest != point.Name{}:
+		return fmt.Errorf("%s. The newest point that can be read is %s. To restore it, give --at %s", damage.Error(), newest, newest.UTC().Format(timeFormat))
 	}
 	return fmt.Errorf("%s, and no other point can be read: put the object back, or restore the tiered topics with --without-points", damage.Error())
 }
 
-// selectTopics removes from the point what the plan leaves out, and finds the heads that stay in
-// the bucket.
+// newestReadable returns the zero Name if all points are damaged.
+func newestReadable(ctx context.Context, root objstore.Store, names []point.Name) (newest point.Name, _ error) {
+	for _, series := range slices.Backward(point.BySeries(names)) {
+		for p, err := range point.Replay(ctx, root, series) {
+			if err == nil {
+				newest = p.Name
+			} else if !extent.IsDamage(err) {
+				return newest, err
+			}
+		}
+		if newest != (point.Name{}) {
+			break
+		}
+	}
+	return newest, nil
+}
+
+// selectTopics removes from the point what the plan leaves out.
 func (r *restorer) selectTopics(context.Context) error {
 	if len(r.Plan.Topics) > 0 {
 		if err := r.removeOthers(); err != nil {
 			return err
 		}
 	}
+	maps.DeleteFunc(r.point.Partitions, func(k extent.Key, _ point.Partition) bool { return r.point.Image.TopicByID(k.TopicID) == nil })
+	return nil
+}
+
+// findTiered finds the heads that stay in the bucket. A topic with erased keys must be read, so it goes
+// to the disks, and the new cluster uploads it again.
+func (r *restorer) findTiered(context.Context) error {
 	for k, part := range r.point.Partitions {
-		switch t, head := r.point.Image.TopicByID(k.TopicID), r.point.Heads[k]; {
-		case t == nil:
-			delete(r.point.Partitions, k)
-		case head.Tiered && part.Start < part.Tail && r.isTiered(t.Name):
+		head, topic := r.point.Heads[k], r.point.Image.TopicByID(k.TopicID).Name
+		if head.Tiered && part.Start < part.Tail && r.isTiered(topic) && r.erased[k.TopicID] == nil {
 			r.tiered[k] = head.From(part.Start) // the check of a point ignores the objects below its start
 		}
 	}

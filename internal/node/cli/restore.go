@@ -21,6 +21,7 @@ type restoreFlags struct {
 	url, at string
 	atMs    int64
 	dryRun  bool
+	erased  bool
 	// For a node:
 	cluster, plan            string
 	brokers                  []int32
@@ -97,6 +98,7 @@ func (f *restoreFlags) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.at, "at", "", "take the last point at or before this `time`: 2025-06-01T12:00:00Z (UTC without a zone), -2h, or ms since 1970")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would be restored, check that its objects exist, and change nothing")
+	flags.BoolVar(&f.erased, "with-erased-keys", false, "also bring back the keys that 'ottla topic erase-key' has erased since the point")
 	flags.Int32SliceVar(&f.brokers, "broker-ids", nil, "the `ids` of the new brokers (default: the nodes in controller.quorum.voters, or this node)")
 	flags.StringSliceVar(&f.racks, "broker-racks", nil, "the rack of each new broker, as `ID=RACK`,…, so that the replicas of a partition get different racks")
 	flags.StringVar(&f.plan, "plan", "", "the `plan` that the first node has printed")
@@ -125,7 +127,7 @@ func (f *restoreFlags) check(cmd *cobra.Command) error {
 		{f.intoRunning(), "data listen cluster broker-ids broker-racks plan only allow-loss without-points source-config source-set", "is for a new cluster, not for --topic or --set-aside"},
 		{f.aside != "", "topic at", "does not go with --set-aside"},
 		{f.as == "", "set-aside", "needs --as with the name of a new topic"},
-		{f.plan != "", "at broker-ids broker-racks only allow-loss without-points", "is part of --plan"},
+		{f.plan != "", "at broker-ids broker-racks only allow-loss without-points with-erased-keys", "is part of --plan"},
 		{f.withoutPoints, "at", "chooses a point, so it does not go with --without-points"},
 		{len(f.only) == 0 || slices.Contains(f.only, ""), "only", "needs the names of topics, separated by commas"},
 		{f.source.File == "", "source-config", "needs a file"},

@@ -77,7 +77,7 @@ func (t *topicRestore) findAside(ctx context.Context, c storedCluster) error {
 		return nil
 	}
 	configs, err := t.describe(ctx)
-	if err == nil && configs[config.RestoreFrom] != t.from {
+	if err == nil && configs[config.RestoreFrom] != t.source() {
 		err = t.errExists()
 	}
 	return err

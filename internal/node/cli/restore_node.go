@@ -40,7 +40,7 @@ func (f *restoreFlags) restoreNode(ctx context.Context, app *cli.App, bucket obj
 		return err
 	}
 	env := f.env(slog.New(slog.NewTextHandler(app.Err, &slog.HandlerOptions{Level: slog.LevelError})))
-	o := restore.Options{Config: cfg, DryRun: f.dryRun, FS: env.FS, Now: env.Now, Log: env.Log}
+	o := restore.Options{Config: cfg, DryRun: f.dryRun, WithErased: f.erased, FS: env.FS, Now: env.Now, Log: env.Log}
 	source, err := f.choosePlan(ctx, app, bucket, &o)
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func (f *restoreFlags) restoreNode(ctx context.Context, app *cli.App, bucket obj
 func runRestore(ctx context.Context, app *cli.App, o restore.Options) (*restore.Report, error) {
 	var stop func()
 	o.Begin = func(r *restore.Report, done *atomic.Int64) {
-		app.Warn(nodeRestoreWarnings(r))
+		app.Warn(nodeRestoreWarnings(r, o.WithErased))
 		total := r.DiskBytes + r.BucketBytes
 		app.Notef("Restoring %s, about %s.", origin(r), display.Size(total))
 		if hasOthers(&o) {
@@ -92,7 +92,7 @@ func runRestore(ctx context.Context, app *cli.App, o restore.Options) (*restore.
 	}
 	switch {
 	case err == nil && o.DryRun:
-		app.Warn(nodeRestoreWarnings(r))
+		app.Warn(nodeRestoreWarnings(r, o.WithErased))
 	case extent.IsDamage(err):
 		err = fmt.Errorf("%w. Put it back and repeat the command. Otherwise, empty the folders of all nodes and begin again in one of three ways: "+
 			"with --only and the other topics, with --allow-loss to accept the loss, or with --at and a point that 'ottla bucket verify' finds whole", err)
@@ -159,6 +159,9 @@ func (r restoredNode) write(w io.Writer, program string, o *restore.Options) {
 	}
 	if len(r.Fewer) > 0 {
 		fmt.Fprintf(w, "replicas    fewer than before for %s\n", someOf(r.Fewer))
+	}
+	if r.ErasedKeys > 0 {
+		fmt.Fprintf(w, "left out    %s that 'ottla topic erase-key' has erased since; see --with-erased-keys\n", client.CountOf(r.ErasedKeys, "key"))
 	}
 	for _, l := range r.Lost {
 		fmt.Fprintf(w, "lost        %s-%d: offsets %d to %d\n", l.Topic, l.Partition, l.First, l.Last)

@@ -90,7 +90,8 @@ func (f *restoreFlags) setRacks(plan *restore.Plan, cfg *config.Broker) error {
 func (f *restoreFlags) continues(plan, draft restore.Plan, o *restore.Options) bool {
 	return (f.at == "" || f.at == "now" || f.at[0] == '-' || draft.Point == plan.Point) &&
 		(f.brokers == nil || slices.Equal(slices.Sorted(slices.Values(f.brokers)), plan.Brokers)) && (f.racks == nil || slices.Equal(draft.Racks, plan.Racks)) &&
-		(f.only == nil || plan.Selects(f.only, o.Config)) && (!f.allowLoss || plan.AllowLoss) && (!f.withoutPoints || plan.Scanned != "")
+		(f.only == nil || plan.Selects(f.only, o.Config)) && (!f.allowLoss || plan.AllowLoss) && (!f.withoutPoints || plan.Scanned != "") &&
+		(!f.erased || plan.Erasures == point.Name{})
 }
 
 func sourceOf(plan restore.Plan, clusters []storedCluster) (storedCluster, error) {

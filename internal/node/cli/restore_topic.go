@@ -187,10 +187,18 @@ func (t *topicRestore) pointInUse(ctx context.Context) (point.Name, error) {
 		return point.Name{}, err
 	}
 	from, err := point.ParseTopic(configs[config.RestoreFrom])
-	if err != nil || from.Name != t.topic {
+	if err != nil || from.Name != t.topic || strings.HasSuffix(configs[config.RestoreFrom], point.WithErased) != t.erased {
 		return point.Name{}, t.errExists()
 	}
 	return from.Point, nil
+}
+
+// source returns the value of config.RestoreFrom.
+func (t *topicRestore) source() string {
+	if t.erased {
+		return t.from + point.WithErased
+	}
+	return t.from
 }
 
 func (t *topicRestore) errExists() error {
@@ -230,7 +238,7 @@ func (t *topicRestore) create(ctx context.Context, r *restoredTopic) error {
 			return cli.Usagef("--topic-config %q is not name=value", setting)
 		}
 	}
-	configs[config.RestoreFrom] = &t.from
+	configs[config.RestoreFrom] = new(t.source())
 	delete(configs, config.DelayPaused) // the controller sets it
 	delete(configs, config.MirrorName)
 	delete(configs, config.MirrorState)

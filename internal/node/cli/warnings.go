@@ -20,13 +20,26 @@ import (
 
 // This file has the warnings of plans that come from a bucket or a stopped node, which package client cannot read.
 
-func nodeRestoreWarnings(r *restore.Report) client.Warnings {
+// erasuresKnown says which erasures a restore keeps.
+func erasuresKnown(withErased bool, when string) string {
+	if withErased {
+		return "So do erased keys, because of --with-erased-keys"
+	}
+	return "Only those are left out whose erasure 'ottla topic erase-key' has recorded " + when + "; erase any others again"
+}
+
+func nodeRestoreWarnings(r *restore.Report, withErased bool) client.Warnings {
 	all := client.Warnings{
 		client.Warning{Code: client.RecordsLost, Unknown: true}.Saying("the new cluster has %s, and lacks all that is newer", origin(r)),
 		client.Warning{Code: client.OffsetsOutdated, Unknown: true}.Saying("groups will repeat the records that they have read since then"),
 	}
 	if r.Point == "" {
 		all[1] = client.Warning{Code: client.OffsetsDeleted}.Saying("without a restore point, all groups lose their offsets")
+	}
+	if w := (client.Warning{Code: client.ValuesReverted, Unknown: true}); r.Compacted && r.Point == "" {
+		all = append(all, w.Saying("deleted keys of compacted topics may come back. Without a restore point it is unknown which keys were erased, so erase them again"))
+	} else if r.Compacted {
+		all = append(all, w.Saying("keys that were deleted from compacted topics since then come back. %s", erasuresKnown(withErased, "before the newest point")))
 	}
 	lost := map[string]int64{}
 	for _, l := range r.Lost {
@@ -47,11 +60,14 @@ func nodeRestoreWarnings(r *restore.Report) client.Warnings {
 
 // warnings needs the topic's own configs, and all configs and the replicas that the cluster has accepted for it.
 func (t *topicRestore) warnings(ctx context.Context, r restoredTopic, own, configs map[string]string) (all client.Warnings) {
-	if t.aside != "" {
-		return nil // it brings back all that was set aside, and keeps it
-	}
 	add := func(code client.WarningCode, unknown bool, format string, args ...any) {
 		all = append(all, client.Warning{Code: code, Topic: t.name, Unknown: unknown}.Saying(format, args...))
+	}
+	if t.aside != "" { // it brings back all that was set aside, and keeps it
+		if from := t.point.Heads[t.keys[0]].Topic; client.CompactionOf(ctx, t.client, from).Enabled {
+			add(client.ValuesReverted, true, "%s gets keys that were deleted from %s since. %s", t.name, from, erasuresKnown(t.erased, "after the oldest restore point"))
+		}
+		return all
 	}
 	add(client.RecordsLost, true, "%s lacks what was written to %s after %s", t.name, t.topic, display.Time(&r.Time))
 	if r.Replicas < t.result().Replicas {
@@ -61,6 +77,9 @@ func (t *topicRestore) warnings(ctx context.Context, r restoredTopic, own, confi
 	all = append(all, client.Proposal{CreatedTopics: []topicrule.Topic{created}}.Warnings(ctx, t.client)...)
 	if r.Bytes == 0 {
 		return all
+	}
+	if strings.Contains(configs["cleanup.policy"]+t.oldConfigs["cleanup.policy"], "compact") {
+		add(client.ValuesReverted, true, "%s gets the keys that were deleted from %s since then. %s", t.name, t.topic, erasuresKnown(t.erased, "in this cluster"))
 	}
 	if r.Paused {
 		add(client.RecordsRepeated, true, "once started, %s delivers records that were cancelled since, or that its target no longer has", t.name)

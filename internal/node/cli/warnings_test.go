@@ -24,7 +24,7 @@ var warningCommands = map[client.WarningCode]string{
 	client.OrderIgnored:          "group config",
 	client.RecordsExposed:        "acl delete, topic config, apply, copy, group redrive, restore",
 	client.AbortedRecordsExposed: "group config, group redrive, cluster elect",
-	client.ValuesReverted:        "group redrive, delay start",
+	client.ValuesReverted:        "group redrive, delay start, restore",
 	client.OffsetsDeleted:        "group delete, group delete-offsets, restore",
 	client.OffsetsOutdated:       "mirror promote, mirror failover, mirror reverse, restore",
 	client.KeysRepartitioned:     "topic add-partitions, apply",
