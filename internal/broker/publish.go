@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"ottla/internal/config"
-	"ottla/internal/controller"
 	"ottla/internal/metadata"
 	"ottla/internal/xsync"
 )
@@ -47,8 +46,6 @@ func (n *Node) publish(img *metadata.Image, delta *metadata.Delta) {
 		n.metrics.UncleanElections.Add(int64(unclean))
 		n.env.Log.Warn("leaders were elected that may lack acknowledged records", "partitions", unclean)
 	}
-	// During a migration, Kafka may have to take over the folders of a node that was killed.
-	n.storage.AllowBuffer(len(controller.KafkaBrokers(img, n.static.NodeID)) == 0 && !n.transport.KafkaLeads())
 	delta = n.followPeers(img, delta)
 	n.reconfigure(img, delta)
 	if err := n.replicas.Apply(img, delta); err != nil {

@@ -21,10 +21,8 @@ import (
 //  3. When the buffer gets full before that, the logs with the most waiting bytes are synced early. An
 //     append that finds no room goes to its segment.
 //
-// The buffer is on only while many logs use the journal, and while two things protect it:
-//
-//   - The reserve has grown by the size of the buffer, so the waiting bytes fit on a full disk.
-//   - meta.properties has the mark that Kafka refuses, because the segments are incomplete after a kill.
+// The buffer is on only while many logs use the journal, and while the reserve has grown by the size of
+// the buffer, so that the waiting bytes fit on a full disk.
 //
 // Rejected: reading the waiting bytes from the journal's file. That file bypasses the page cache, and
 // a log's bytes are spread over many frames.
@@ -64,9 +62,6 @@ func newBuffer(d *dir, bytes int64) *buffer {
 	}
 	return &buffer{dir: d, maxPages: bytes / pageBytes, wake: make(chan struct{}, 1)}
 }
-
-// AllowBuffer says whether appends may wait in the buffer. At first they may not.
-func (m *Manager) AllowBuffer(allowed bool) { m.bufferAllowed.Store(allowed) }
 
 // Buffered returns the memory of the records that have not reached their segments, and its limit.
 func (m *Manager) Buffered() (used, limit int64) {
@@ -128,7 +123,7 @@ func (b *buffer) maintain() {
 // adapt turns the buffer on or off. It stays on until the dir is idle, because each change costs several syncs.
 func (b *buffer) adapt() {
 	d := b.dir
-	usable := d.manager.bufferAllowed.Load() && d.journal.inUse() && d.failed() == nil
+	usable := d.journal.inUse() && d.failed() == nil
 	switch on := b.on.Load(); {
 	case on && (!usable || d.reserve.gone.Load()):
 		b.turnOff()
@@ -137,7 +132,7 @@ func (b *buffer) adapt() {
 	}
 }
 
-// turnOn enlarges the reserve, marks the dirs as incomplete, and lets appends use the buffer. It leaves
+// turnOn enlarges the reserve, and lets appends use the buffer. It leaves
 // the buffer off if the disk has no space to spare.
 func (b *buffer) turnOn() {
 	d, bytes := b.dir, b.maxPages*pageBytes
@@ -145,11 +140,6 @@ func (b *buffer) turnOn() {
 		b.noSpace.Do(func() {
 			d.env.log.Info("the write buffer stays off while the disk's reserve cannot grow by its size; see ottla.write.buffer.bytes", "dir", d.path, "bytes", bytes)
 		})
-		return
-	}
-	if err := d.manager.holdMark(); err != nil {
-		d.env.log.Warn("records go straight to their segments, because meta.properties cannot be changed", "dir", d.path, "err", err)
-		b.unprotect()
 		return
 	}
 	b.on.Store(true)
@@ -164,13 +154,7 @@ func (b *buffer) turnOff() {
 	for _, l := range b.dir.manager.list(b.dir) {
 		l.drainActive()
 	}
-	b.unprotect()
-	b.dir.manager.settleMark() // the mark stays while a dir is offline
-}
-
-func (b *buffer) unprotect() {
 	b.dir.reserve.endLoan()
-	b.dir.manager.releaseMark()
 }
 
 // drainActive writes the waiting bytes of the log, after any append that is under way. An error

@@ -40,7 +40,6 @@ func withBuffer(pages int64) func(*Options) {
 func newBufferRig(t *testing.T, logs int, pages int64, change ...func(*Options)) bufferRig {
 	j := newJournalRig(t, logs, append(change, withBuffer(pages))...)
 	r := bufferRig{j, j.m.dirs[0].buffer}
-	r.m.AllowBuffer(true)
 	r.buffer.maintain()
 	if !r.buffer.on.Load() {
 		t.Fatal("the buffer is off")
@@ -172,9 +171,8 @@ func TestKillLosesNothingThatIsAcknowledgedBeforeAFlush(t *testing.T) {
 
 func TestKafkaRefusesTheFolderWhileTheBufferIsOn(t *testing.T) {
 	for name, turnOff := range map[string]func(bufferRig){
-		"a stop":          func(r bufferRig) { r.must(r.m.Close(-1)) },
-		"a node of Kafka": func(r bufferRig) { r.m.AllowBuffer(false); r.buffer.maintain() },
-		"an idle dir":     func(r bufferRig) { r.m.checkJournals(); r.m.checkJournals(); r.buffer.maintain() },
+		"a stop":      func(r bufferRig) { r.must(r.m.Close(-1)) },
+		"an idle dir": func(r bufferRig) { r.m.checkJournals(); r.m.checkJournals(); r.buffer.maintain() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newBufferRig(t, 1, 16)
@@ -190,25 +188,36 @@ func TestKafkaRefusesTheFolderWhileTheBufferIsOn(t *testing.T) {
 			turnOff(r)
 			reserve := must(r.mem.Stat("/data/" + logfile.ReserveFile))(t)
 			r.wantPages(0)
-			if isMarked(t, r.mem) || r.segmentWrites.Load() != 1 || reserve.Size() != bufferReserve {
+			if isMarked(t, r.mem) == r.m.closed || r.segmentWrites.Load() != 1 || reserve.Size() != bufferReserve {
 				t.Errorf("marked %t, %d writes, a reserve of %d bytes", isMarked(t, r.mem), r.segmentWrites.Load(), reserve.Size())
 			}
 		})
 	}
 }
 
+func TestKafkaRefusesTheFolderAfterAPowerLossWithAJournal(t *testing.T) {
+	r := newJournalRig(t, 3)
+	r.round("a")
+	disk := r.mem.CrashClone(vfs.CrashOptions{})
+	if !isMarked(t, disk) {
+		t.Error("Kafka would run without the records of the journal")
+	}
+	r.must(openJournalRig(t, disk).m.Close(-1))
+	if isMarked(t, disk) {
+		t.Error("the mark outlasts a start and a stop")
+	}
+}
+
 func TestBufferStaysOff(t *testing.T) {
 	for name, change := range map[string]func(*Options){
-		"with few logs":          withBuffer(1024),
-		"without a reserve":      func(o *Options) { withBuffer(16)(o); o.ReserveBytes = 0 },
-		"beside a node of Kafka": withBuffer(16),
+		"with few logs":     withBuffer(1024),
+		"without a reserve": func(o *Options) { withBuffer(16)(o); o.ReserveBytes = 0 },
 	} {
 		r := newJournalRig(t, 3, change)
-		r.m.AllowBuffer(name != "beside a node of Kafka")
 		r.round("a")
 		b := r.m.dirs[0].buffer
 		b.maintain()
-		if b.on.Load() || isMarked(t, r.mem) {
+		if b.on.Load() {
 			t.Errorf("it is on %s", name)
 		}
 	}
@@ -300,8 +309,6 @@ func TestBufferUnderLoad(t *testing.T) {
 	const logs = 6
 	j := newJournalRig(t, logs, withBuffer(12), func(o *Options) { o.manual = false })
 	r := bufferRig{j, j.m.dirs[0].buffer}
-	r.m.AllowBuffer(true)
-	r.must(r.m.holdMark()) // in place of the buffer's goroutine, which would wait for a second
 	r.buffer.on.Store(true)
 	want := []string{"first"}
 	for i := range race.Less(600, 200) {

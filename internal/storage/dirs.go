@@ -331,10 +331,9 @@ var farFuture = time.Unix(1<<40, 0)
 
 // close flushes and closes the logs of the dir and marks it as cleanly
 // stopped.
-func (d *dir) close(brokerEpoch int64) error {
-	d.flusher.end()
+func (d *dir) close(brokerEpoch int64, journalErr error) error {
 	logs := d.manager.list(d)
-	err := cmp.Or(d.journal.close(), d.failed())
+	err := cmp.Or(journalErr, d.failed())
 	if err == nil {
 		err = d.stop(logs, brokerEpoch)
 	}

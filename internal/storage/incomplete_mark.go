@@ -10,7 +10,7 @@ import (
 )
 
 // incompleteMark tracks whether the dirs of a node have the mark logfile.MetaProperties.Incomplete,
-// which other programs refuse. The dirs need it while segments are evicted, and while the buffer is on.
+// which other programs refuse. The dirs need it while segments are evicted, and once a journal is in use.
 type incompleteMark struct {
 	mu xsync.Mutex // held during I/O
 	// some is true if any dir may have the mark.

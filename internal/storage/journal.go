@@ -75,6 +75,8 @@ type journal struct {
 	id   logfile.JournalID
 	// latest is the checkpoint that runs, or else the last one.
 	latest checkpoint
+	// holdsMark is true once keepKafkaOut has succeeded. maintaining guards it.
+	holdsMark bool
 	// marked is true while rounds may use the file. logfile.JournalNeededFile exists then.
 	marked bool
 
@@ -185,6 +187,10 @@ func (j *journal) close() error {
 	var err error
 	if j.file != nil && j.dir.failed() == nil {
 		err = j.remove()
+	}
+	if j.holdsMark {
+		j.holdsMark = false
+		j.dir.manager.releaseMark() // the mark stays while a dir is offline
 	}
 	return errors.Join(err, j.closeFile())
 }

@@ -26,6 +26,9 @@ func (j *journal) mark() {
 	if d.failed() != nil || d.writeFlushed() != nil { // the file may be from an earlier release, and lack logfile.JournalNeededKey
 		return
 	}
+	if !j.keepKafkaOut() {
+		return
+	}
 	if err := d.createMarker(logfile.JournalNeededFile); err != nil {
 		_ = d.writeFailed(err)
 		return
@@ -33,6 +36,17 @@ func (j *journal) mark() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.marked, j.used = true, true
+}
+
+// keepKafkaOut gives the dirs the mark that Kafka refuses, because after a power loss it would run without
+// the records of the journal. The mark stays until the node stops, since each change costs several syncs.
+func (j *journal) keepKafkaOut() bool {
+	if m := j.dir.manager; !j.holdsMark {
+		if j.holdsMark = m.holdMark() == nil; !j.holdsMark { // rounds sync their logs instead, and notice a failed disk
+			m.releaseMark()
+		}
+	}
+	return j.holdsMark
 }
 
 // inUse tells whether rounds may use the file. It may wait for a write.

@@ -33,8 +33,6 @@ type Manager struct {
 	compared bool
 	// inventoryID is the id of the inventories of all dirs. It does not change after open.
 	inventoryID uint64
-	// bufferAllowed is true if appends may wait in the buffer; see AllowBuffer.
-	bufferAllowed atomic.Bool
 	// onRetention is the function that NotifyRetention has set, or nil.
 	onRetention atomic.Pointer[func(facts.Event)]
 
@@ -522,12 +520,15 @@ func (m *Manager) Close(brokerEpoch int64) error {
 		d.flusher.ending.Store(true)
 	}
 	m.tasks.Wait()
-	for _, d := range m.dirs {
-		d.buffer.turnOff()
-	}
-	m.settleMarkAtClose()
 	errs := make([]error, len(m.dirs))
-	parallel(len(m.dirs), len(m.dirs), func(i int) { errs[i] = m.dirs[i].close(brokerEpoch) })
+	parallel(len(m.dirs), len(m.dirs), func(i int) {
+		d := m.dirs[i]
+		d.buffer.turnOff()
+		d.flusher.end()
+		errs[i] = d.journal.close()
+	})
+	m.settleMarkAtClose()
+	parallel(len(m.dirs), len(m.dirs), func(i int) { errs[i] = m.dirs[i].close(brokerEpoch, errs[i]) })
 	m.tells.Wait()
 	return errors.Join(errs...)
 }

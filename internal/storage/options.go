@@ -54,7 +54,7 @@ type Options struct {
 	FlushMethod config.FlushMethod
 	// JournalBytes is ottla.journal.bytes; 0: none. Under load the journal may grow to JournalMaxBytes.
 	JournalBytes, JournalMaxBytes int64
-	// BufferBytes is ottla.write.buffer.bytes, of all dirs together; 0: none. See also Manager.AllowBuffer.
+	// BufferBytes is ottla.write.buffer.bytes, of all dirs together; 0: none.
 	BufferBytes int64
 	// OpenFilesMax is the number of segment files that stay open. Further files are open only while
 	// they are being read, or have unsynced bytes. 0: DefaultOpenFiles.

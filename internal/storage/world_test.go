@@ -151,7 +151,6 @@ func worldConfig(small bool) config.Topic {
 func (w *world) open() {
 	w.doing = "open"
 	w.m = openManager(w.t, w.o)
-	w.m.AllowBuffer(true)
 	for _, p := range w.partitions {
 		l := w.log(p)
 		if l == nil {

@@ -110,8 +110,8 @@ func TestPowerLossOfGrowingJournal(t *testing.T) {
 	}
 }
 
-// TestKafkaBesideJournal: Kafka finds all records of an Ottla that was killed with a journal.
-// It writes more and is killed, too. The outdated journal then does no harm.
+// TestKafkaBesideJournal: Kafka refuses the folder of an Ottla that was killed with a journal. If an operator
+// removes the mark, it finds all records. It writes more and is killed, too. The outdated journal then does no harm.
 func TestKafkaBesideJournal(t *testing.T) {
 	kafka := target.Start(t, target.Options{Kind: target.Kafka, Set: []string{"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500"}})
 	if err := kafka.Stop(); err != nil {
@@ -123,6 +123,9 @@ func TestKafkaBesideJournal(t *testing.T) {
 	}
 	acked := map[position]string{}
 	for _, b := range []*target.Broker{ottla, kafka, ottla} {
+		if b == kafka {
+			removeMark(t, kafka)
+		}
 		if err := b.Up(); err != nil {
 			t.Fatal(err)
 		}
@@ -132,5 +135,16 @@ func TestKafkaBesideJournal(t *testing.T) {
 		if _, err := os.Stat(filepath.Join(b.Dir, ".ottla_journal")); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// removeMark follows migration.md for a node on which Ottla cannot start.
+func removeMark(t *testing.T, kafka *target.Broker) {
+	if err := kafka.Up(); err == nil || !strings.Contains(kafka.Log(), "1001") {
+		t.Fatalf("Kafka did not refuse the version of meta.properties: %v", err)
+	}
+	edit := exec.CommandContext(t.Context(), "sed", "-i", "1d; s/^version=1001/version=1/", filepath.Join(kafka.Dir, "meta.properties"))
+	if out, err := edit.CombinedOutput(); err != nil {
+		t.Fatal(err, string(out))
 	}
 }
