@@ -16,7 +16,8 @@ type Member struct {
 // Assign computes the target of each member: Kafka's sticky assignor. A layout
 // that is not ready has no tasks.
 //
-//  1. Every member has space for the same number of active tasks, give or take one.
+//  1. Every member has space for the same number of active tasks, give or take one. That also
+//     holds for the stateful ones alone, so they are placed first.
 //  2. An active task goes to the first of these members that has space: the one that
 //     warms it up, its own, one that has its standby, the least loaded.
 //  3. A stateful task gets standbys copies, each in another process. It gets fewer
@@ -46,6 +47,7 @@ func Assign(layout *Layout, members []Member, standbys int) []Tasks {
 		all, stateful := layout.tasks()
 		a.hosts = make(map[Task][]*process, len(all))
 		standbys = min(standbys, len(a.processes)-1)
+		a.actives(stateful, len(members))
 		a.actives(all, len(members))
 		a.standbys(stateful, standbys, (len(all)+standbys*len(stateful)+len(members)-1)/len(members))
 	}
@@ -82,9 +84,16 @@ func (a *assignment) give(t *thread, task Task, role Role) {
 }
 
 // actives is steps 1 and 2. Tasks are kept in the order of their partitions, so
-// a member with too many gives up some of every subtopology.
+// a member with too many gives up some of every subtopology. A task that is placed stays there.
 func (a *assignment) actives(tasks []Task, members int) {
 	share, extra := len(tasks)/members, len(tasks)%members
+	for _, p := range a.processes {
+		for _, t := range p.threads {
+			if len(t.tasks) > share {
+				extra--
+			}
+		}
+	}
 	byPartition := slices.Clone(tasks)
 	slices.SortStableFunc(byPartition, func(x, y Task) int { return cmp.Compare(x.Partition, y.Partition) })
 	for _, role := range []Role{Warmup, Active, Standby} {

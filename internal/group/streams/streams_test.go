@@ -114,21 +114,26 @@ func TestAssign(t *testing.T) {
 				members = slices.Delete(members, i, i+1)
 			} else {
 				members = append(members, Member{Process: strconv.Itoa(rng.IntN(4))})
-				mayMove = (stateful + stateless) / len(members)
+				mayMove = stateful / len(members) // a task without state is cheap to move
 			}
 			hosts, processes, loads := map[Task][]string{}, map[string]bool{}, make([]int, len(members))
+			withState := make([]int, len(members))
 			for i, tasks := range Assign(layout, members, standbys) {
 				for task, hold := range members[i].Previous {
-					if hold.Role == Active && tasks[task].Role != Active {
+					if hold.Role == Active && tasks[task].Role != Active && task.Subtopology == "0" {
 						mayMove--
 					}
 				}
 				for task, hold := range tasks {
 					if hosts[task] = append(hosts[task], members[i].Process); hold.Role == Active {
 						loads[i]++
+						withState[i] += strings.Count(task.Subtopology, "0")
 					}
 				}
 				members[i].Previous, processes[members[i].Process] = tasks, true
+			}
+			if slices.Max(withState)-slices.Min(withState) > 1 {
+				t.Fatalf("seed %d: the members have %v stateful tasks", seed, withState)
 			}
 			if mayMove < 0 || slices.Max(loads)-slices.Min(loads) > 1 || len(hosts) != stateful+stateless {
 				t.Fatalf("seed %d: %d moves too many, loads %v, %d tasks", seed, -mayMove, loads, len(hosts))
