@@ -66,6 +66,9 @@ func (b *Broker) ValidateGroup(configs map[string]string) error {
 	if first, longest := value(backoffKey), value(maxBackoffKey); first > longest {
 		return &Error{Name: backoffKey, Message: backoffKey + " must not be greater than " + maxBackoffKey + ", which is " + strconv.FormatInt(longest, 10)}
 	}
+	if releaseMode(configs) != "" && value(backoffKey) > 0 {
+		return &Error{Name: releaseModeKey, Message: releaseModeKey + " and " + backoffKey + " both set the backoff: delete one of them"}
+	}
 	return b.checkDeadLetterTopic(configs)
 }
 

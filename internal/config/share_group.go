@@ -70,6 +70,10 @@ const (
 	backoffKey    = "ottla.share.retry.backoff.ms"
 	maxBackoffKey = "ottla.share.retry.backoff.max.ms"
 	recordTTLKey  = "ottla.share.record.ttl.ms"
+
+	releaseModeKey       = "share.release.backoff.mode"
+	releaseBackoffKey    = "share.release.backoff.ms"
+	maxReleaseBackoffKey = "share.release.backoff.max.ms"
 )
 
 // maxBackoffMs is short because a wait is not stored, and keeps its partition in memory.
@@ -137,7 +141,25 @@ func (b *Broker) ShareGroup(configs map[string]string) ShareGroup {
 			g.DeadLetterCopy = strings.EqualFold(text, "true")
 		}
 	}
+	g.takeReleaseBackoff(configs)
 	return g
+}
+
+// takeReleaseBackoff maps the keys of KIP-1395 onto Ottla's own. A fixed wait is one that cannot grow.
+func (g *ShareGroup) takeReleaseBackoff(configs map[string]string) {
+	ms := func(name string) time.Duration {
+		return time.Duration(groupNumber(name, cmp.Or(configs[name], lookup(ScopeGroup, name).Default))) * time.Millisecond
+	}
+	switch releaseMode(configs) {
+	case "fixed":
+		g.Backoff, g.MaxBackoff = ms(releaseBackoffKey), ms(releaseBackoffKey)
+	case "exponential":
+		g.Backoff, g.MaxBackoff = min(ms(releaseBackoffKey), ms(maxReleaseBackoffKey)), ms(maxReleaseBackoffKey)
+	}
+}
+
+func releaseMode(configs map[string]string) string {
+	return strings.ToLower(strings.TrimSpace(configs[releaseModeKey]))
 }
 
 // shareNumber returns the value of a group's key within the broker's bounds.

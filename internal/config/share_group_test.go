@@ -30,3 +30,23 @@ func TestBackoffAndTTL(t *testing.T) {
 		}
 	}
 }
+
+func TestReleaseBackoffOfKafka(t *testing.T) {
+	b := mustLoad(t, "")
+	for _, c := range []struct {
+		configs        map[string]string
+		first, longest time.Duration
+	}{
+		{map[string]string{releaseModeKey: "off", releaseBackoffKey: "5"}, 0, 15 * time.Minute},
+		{map[string]string{releaseModeKey: "Fixed"}, 2 * time.Second, 2 * time.Second},
+		{map[string]string{releaseModeKey: "exponential", releaseBackoffKey: "1000"}, time.Second, time.Minute},
+		{map[string]string{releaseModeKey: "exponential", maxReleaseBackoffKey: "1000"}, time.Second, time.Second},
+	} {
+		if g, err := b.ShareGroup(c.configs), b.ValidateGroup(c.configs); err != nil || g.Backoff != c.first || g.MaxBackoff != c.longest {
+			t.Errorf("%v: from %v to %v, %v", c.configs, g.Backoff, g.MaxBackoff, err)
+		}
+	}
+	if b.ValidateGroup(map[string]string{releaseModeKey: "off", backoffKey: "5"}) == nil {
+		t.Error("two backoffs that contradict each other are accepted")
+	}
+}
