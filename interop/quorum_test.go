@@ -190,6 +190,9 @@ func TestAPIVersionsBesideKafka(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, k := range answer.Response.(*kmsg.ApiVersionsResponse).ApiKeys {
+			if k.ApiKey == int16(kmsg.ListGroups) {
+				k.MaxVersion = 5 // Ottla also has the version that Kafka has added after 4.4.0
+			}
 			list = append(list, fmt.Sprint(k.ApiKey, ":", k.MinVersion, "-", k.MaxVersion))
 		}
 		return slices.Sorted(slices.Values(list))

@@ -219,6 +219,7 @@ func TestSecurityBesideKafka(t *testing.T) {
 	}
 	for _, api := range ottla.send(ottla.plain, &kmsg.ApiVersionsRequest{})[0].(*kmsg.ApiVersionsResponse).ApiKeys {
 		key := api.ApiKey
+		api.MaxVersion = min(api.MaxVersion, kmsg.RequestForKey(key).MaxVersion())
 		for version := max(api.MinVersion, map[int16]int16{0: 3}[key]); version <= api.MaxVersion; version++ {
 			for user, h := range holders() {
 				if !h.asks(key, version, api.MaxVersion) {

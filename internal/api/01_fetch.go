@@ -73,6 +73,9 @@ func (h *Handler) fetch(ctx context.Context, r *Request) (Reply, error) {
 	call.limits(r)
 	defer call.observe(r)
 	call.resolve(r)
+	if call.kept && !call.deservesSession() {
+		h.Sessions.end(call.session.id)
+	}
 	call.readAll(r)
 	if (call.satisfied() || call.req.MaxWaitMillis <= 0) && call.downloadWait() == 0 {
 		return call.reply, nil
@@ -216,6 +219,10 @@ func (c *fetchCall) openSession(client string) error {
 	}
 	return nil
 }
+
+// deservesSession is false for a first fetch that finds nothing to read. A user without any right could
+// otherwise fill the cache.
+func (c *fetchCall) deservesSession() bool { return c.incremental || c.present > 0 }
 
 // list collects the partitions of the request.
 func (c *fetchCall) list(byID bool) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/acl"
 	"ottla/internal/meter"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
@@ -20,7 +21,7 @@ import (
 // version max-timestamp 7, earliest-local 8, latest-tiered 9,
 // earliest-pending-upload 11).
 //
-// Describe on the topic.
+// Describe on the topic; see mayListOffsets.
 func (h *Handler) listOffsets(ctx context.Context, r *Request, req *kmsg.ListOffsetsRequest) (kmsg.Response, error) {
 	resp := kmsg.NewPtrListOffsetsResponse()
 	twice := duplicatePartitions(req)
@@ -54,6 +55,19 @@ func (h *Handler) listOffsets(ctx context.Context, r *Request, req *kmsg.ListOff
 		h.searchBucket(ctx, r, req, resp, evicted)
 	}
 	return resp, nil
+}
+
+// mayListOffsets lets only brokers and operators see beyond the high watermark, as a replica id does.
+// 'ottla restore' shows its progress that way.
+func mayListOffsets(g *guard, req *kmsg.ListOffsetsRequest) error {
+	switch {
+	case req.ReplicaID == -1:
+	case g.h.overrides(g.r, acl.ClusterAction):
+		return nil
+	case !g.h.probes(g.r, acl.Alter, acl.Cluster, acl.ClusterName):
+		req.ReplicaID = -1
+	}
+	return eachTopic(acl.Describe)(g)
 }
 
 // offsetSearch is the place of a partition in both request and response.

@@ -31,6 +31,7 @@ func (h *Handler) metadata(ctx context.Context, r *Request, req *kmsg.MetadataRe
 		r.noteCause(err)
 		return failMetadata(req, resp, err), nil
 	}
+	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool { return t.Topic == nil && t.TopicID == metadata.UUID{} })
 	stale := h.staleness() >= Stale
 	if stale && (len(req.Topics) > 0 || wantsAllTopics(r.Header.Version, req.Topics)) {
 		return nil, ErrStale
@@ -142,20 +143,13 @@ func wantsAllTopics(version int16, topics []kmsg.MetadataRequestTopic) bool {
 }
 
 // checkMetadataTopics rejects topics that are invalid in the request's version. Ids
-// and null names need version 12, although 10 and 11 have the fields. A topic with
-// neither name nor id gets UNKNOWN_SERVER_ERROR, as in Kafka.
+// and null names need version 12, although 10 and 11 have the fields.
 func checkMetadataTopics(version int16, topics []kmsg.MetadataRequestTopic) error {
 	for _, t := range topics {
-		if version >= 12 {
-			if t.Topic == nil && t.TopicID == (metadata.UUID{}) {
-				return protocol.Errorf(protocol.UnknownServerError, "A topic of the request has neither a name nor an id.")
-			}
-			continue
-		}
-		if t.Topic == nil {
+		if version < 12 && t.Topic == nil {
 			return protocol.Errorf(protocol.InvalidRequest, "Topic name can not be null for version %d", version)
 		}
-		if t.TopicID != (metadata.UUID{}) {
+		if version < 12 && t.TopicID != (metadata.UUID{}) {
 			return protocol.Errorf(protocol.InvalidRequest, "Topic IDs are not supported in requests for version %d", version)
 		}
 	}

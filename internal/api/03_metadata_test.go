@@ -131,7 +131,6 @@ func TestMetadataOfWhatIsNotThere(t *testing.T) {
 			{"an id and another name", 12, 13, metadataOfID(a, ptr("b")), ptr("a"), a, 0, 0, false},
 			{"an id before there were any", 10, 11, metadataOfID(a, nil), ptr(""), a, protocol.InvalidRequest, 0, true},
 			{"an id with a name, before", 10, 11, metadataOfID(a, ptr("a")), ptr("a"), a, protocol.InvalidRequest, 0, true},
-			{"neither name nor id", 12, 13, metadataOfID([16]byte{}, nil), ptr(""), [16]byte{}, protocol.UnknownServerError, protocol.UnknownServerError, true},
 		} {
 			for version := c.min; version <= c.max; version++ {
 				resp := ask[*kmsg.MetadataResponse](x, version, c.req)

@@ -8,7 +8,7 @@ import (
 	"ottla/internal/protocol"
 )
 
-// listGroups passes ListGroups, versions 0–5, to the group coordinator, which lists
+// listGroups passes ListGroups, versions 0–6, to the group coordinator, which lists
 // its own groups.
 //
 // Describe on the cluster, or on the groups.

@@ -83,11 +83,13 @@ func code(err error) protocol.Code {
 
 // CoordinatorCode is like code, for a request that failed in a coordinator. Errors of
 // the coordinator's own partition mean nothing to the client. It only needs to know
-// whether to wait or to find another coordinator. Kafka has the same mapping
+// whether to wait or to find another coordinator. Kafka maps fewer of them
 // (CoordinatorOperationExceptionHelper).
 func CoordinatorCode(err error) protocol.Code {
 	switch c := code(err); c {
-	case protocol.UnknownTopicOrPartition, protocol.NotEnoughReplicas, protocol.RequestTimedOut:
+	case protocol.UnknownTopicOrPartition, protocol.NotEnoughReplicas, protocol.NotEnoughReplicasAfterAppend, protocol.RequestTimedOut,
+		protocol.CorruptMessage, protocol.OffsetNotAvailable, protocol.OffsetOutOfRange, protocol.OffsetMovedToTieredStorage,
+		protocol.InconsistentTopicID, protocol.NotController:
 		return protocol.CoordinatorNotAvailable
 	case protocol.NotLeaderOrFollower, protocol.KafkaStorageError, protocol.FencedLeaderEpoch, protocol.UnknownLeaderEpoch:
 		return protocol.NotCoordinator

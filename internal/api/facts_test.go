@@ -371,8 +371,6 @@ func TestUnknownServerErrorIsLogged(t *testing.T) {
 		fetch.IsolationLevel = 7
 		ask[*kmsg.FetchResponse](x, 12, fetch)
 		want("isolation level")
-		ask[*kmsg.MetadataResponse](x, 12, &kmsg.MetadataRequest{Topics: make([]kmsg.MetadataRequestTopic, 1)})
-		want("neither a name nor an id")
 		x.h.Log = log
 		broken := &Request{Header: protocol.RequestHeader{Key: int16(kmsg.CreateTopics), Version: 7}, Principal: "User:ann", Session: &Session{Controller: true}}
 		x.h.handleInner(x.Context(), broken, newEnvelope(broken, true, []byte{9}))

@@ -11,7 +11,7 @@ import (
 
 // encode builds the response as bytes interleaved with file regions.
 func (c *fetchCall) encode(dst []byte) (Payload, error) {
-	if c.kept {
+	if c.kept && c.deservesSession() {
 		c.response.SessionID = c.session.id
 	}
 	for i := range c.found {

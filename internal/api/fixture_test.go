@@ -36,6 +36,7 @@ import (
 	"ottla/internal/service"
 	"ottla/internal/share"
 	"ottla/internal/storage"
+	"ottla/internal/testkit/answers"
 	"ottla/internal/txn"
 	"ottla/internal/vfs"
 )
@@ -54,7 +55,7 @@ type fixture struct {
 	epoch      int64 // of the broker
 	config     atomic.Pointer[config.Broker]
 	producer   atomic.Int64
-	outdated   atomic.Bool // what the coordinator of transactions is told
+	outdated   atomic.Bool // what the coordinators are told
 	session    *Session
 	handling   atomic.Bool // a handler is using session
 	clientID   string
@@ -146,6 +147,7 @@ func (x *fixture) start(cfg *config.Broker) {
 	x.h.Groups = group.NewCoordinator(group.Options{
 		NodeID: cfg.NodeID, Replicas: replicas, Config: x.config.Load, Now: time.Now, Elapsed: func() time.Duration { return time.Since(begin) },
 		Random: rand.New(rand.NewPCG(5, 6)), Codecs: codecs, Log: log, Code: CoordinatorCode, Shares: x.h.Shares.Persister, Activity: x.h.Activity,
+		Outdated: x.outdated.Load,
 	})
 	x.controller = controller.New(controller.Options{NodeID: cfg.NodeID, ClusterID: clusterID, Config: cfg, Rand: rand.New(rand.NewPCG(1, 2)), Elapsed: func() time.Duration { return time.Since(begin) }, Log: log})
 	x.h.Transactions = txn.NewCoordinator(txn.Options{
@@ -173,6 +175,9 @@ func (x *fixture) start(cfg *config.Broker) {
 	})
 	x.must(x.quorum.Start(x.controller.Apply))
 	x.Cleanup(func() {
+		for _, answer := range answers.Unexpected(x.h.Metrics) {
+			x.Errorf("%s, which clients do not expect", answer)
+		}
 		x.h.Transactions.Close()
 		x.h.Groups.Close()
 		x.h.Shares.Close()

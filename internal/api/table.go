@@ -98,7 +98,7 @@ func rows() []Endpoint {
 	return []Endpoint{
 		{0, "Produce", 3, 13, OnBroker, 0, Service{Pipelined, (*Handler).produce}, inHandler},
 		{1, "Fetch", 4, 18, OnBroker | OnController, listFrame, Service{Plain, (*Handler).fetch}, inHandler},
-		{2, "ListOffsets", 1, 11, OnBroker, listFrame, waits((*Handler).listOffsets), needs(eachTopic(acl.Describe))},
+		{2, "ListOffsets", 1, 11, OnBroker, listFrame, waits((*Handler).listOffsets), needs(typed(mayListOffsets))},
 		{3, "Metadata", 0, 13, OnBroker, listFrame, describes((*Handler).metadata), inHandler},
 		{8, "OffsetCommit", 2, 10, OnBroker, largeFrame, plain((*Handler).offsetCommit), needs(onGroup(acl.Read), eachTopic(acl.Read))},
 		{9, "OffsetFetch", 1, 10, OnBroker, listFrame, describes((*Handler).offsetFetch), groupOffsetsRights},
@@ -108,7 +108,7 @@ func rows() []Endpoint {
 		{13, "LeaveGroup", 0, 5, OnBroker, smallFrame, plain((*Handler).leaveGroup), needs(onGroup(acl.Read))},
 		{14, "SyncGroup", 0, 5, OnBroker, largeFrame, waits((*Handler).syncGroup), needs(onGroup(acl.Read))},
 		{15, "DescribeGroups", 0, 6, OnBroker, smallFrame, describes((*Handler).describeGroups), groupDescribeRights},
-		{16, "ListGroups", 0, 5, OnBroker, smallFrame, describes((*Handler).listGroups), needs(clusterOr(acl.Describe, listedGroups))},
+		{16, "ListGroups", 0, 6, OnBroker, smallFrame, describes((*Handler).listGroups), needs(clusterOr(acl.Describe, listedGroups))},
 		{17, "SaslHandshake", 0, 1, OnBroker | OnController, smallFrame, plain((*Handler).saslHandshake), anybody},
 		{18, "ApiVersions", 0, 5, OnBroker | OnController, smallFrame, Service{Plain, (*Handler).apiVersions}, anybody},
 		{19, "CreateTopics", 2, 7, OnBroker | OnController, largeFrame, plain((*Handler).createTopics), needs(restoredTopics, clusterOr(acl.Create, eachTopic(acl.Create)), createdTargets, createdConfigs)},

@@ -81,6 +81,9 @@ func TestAdvertisesWhatKafkaDoes(t *testing.T) {
 		resp := ask[*kmsg.ApiVersionsResponse](x, 4, req)
 		for _, key := range resp.ApiKeys {
 			row, ok := apis[key.ApiKey]
+			if key.ApiKey == int16(kmsg.ListGroups) {
+				row.max = 6 // Kafka has added it after 4.4.0
+			}
 			if !ok || key.MinVersion != row.min || key.MaxVersion != row.max || !strings.Contains(row.listeners, "broker") {
 				t.Errorf("%s is advertised as %+v, Kafka has %+v", kmsg.NameForKey(key.ApiKey), key, row)
 			}

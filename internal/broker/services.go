@@ -103,6 +103,7 @@ func (n *Node) openGroups() service.Service {
 		NodeID: n.static.NodeID, Replicas: n.replicas, Config: n.config.Load, Now: n.wall.Now, Expiry: n.expiry, Elapsed: n.clock.Elapsed,
 		Random: n.env.random("groups"), Codecs: n.codecs, Log: n.env.Log, Shares: n.shares.Persister,
 		Code: api.LoggedCoordinatorCode(n.env.Log, group.Topic), Activity: n.activity, Reserve: n.newReserve(acl.Group, acl.Read),
+		Outdated: n.outdated,
 	})
 	return n.groups
 }

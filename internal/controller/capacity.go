@@ -64,9 +64,19 @@ func (a *additions) addReplicas(broker int32, n int) {
 	a.replicas[broker] += n
 }
 
+// maxFileName is the limit of most file systems.
+const maxFileName = 255
+
 // admitPartitions checks new partitions against the sender's quota of partitions, the memory of
 // the nodes, and then the mutation quota.
 func (v *view) admitPartitions(topic string, partitions []assignment) error {
+	count := len(partitions)
+	if t := v.img.TopicByName(topic); t != nil {
+		count += t.NumPartitions()
+	}
+	if folder := fmt.Sprint(topic, "-", count-1); len(folder) > maxFileName {
+		return protocol.Errorf(protocol.InvalidPartitions, "The folder of partition %d would have a name of more than %d characters. Use fewer partitions, or a shorter name.", count-1, maxFileName)
+	}
 	more := additions{partitions: len(partitions)}
 	for _, a := range partitions {
 		for _, id := range a.replicas {

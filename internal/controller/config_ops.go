@@ -127,10 +127,7 @@ func (op configOp) apply(at metadata.ConfigResource, old string, had bool) (*str
 		return nil, nil
 	case kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract:
 	default:
-		if at.Type == metadata.ResourceBroker {
-			return nil, protocol.Errorf(protocol.InvalidRequest, "Unknown operations type %d", op.op)
-		}
-		return nil, protocol.UnknownServerError
+		return nil, protocol.Errorf(protocol.InvalidRequest, "Unknown operations type %d", op.op)
 	}
 	key, known := lookup(at, op.name)
 	if !known || key.Type != config.List {

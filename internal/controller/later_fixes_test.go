@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -37,5 +38,13 @@ func TestDeadLetterTopicNeedsTheNameOfATopic(t *testing.T) {
 	}}})
 	if resp.Resources[0].ErrorCode != int16(protocol.InvalidConfig) {
 		t.Errorf("%+v", resp.Resources[0])
+	}
+}
+
+func TestFolderOfAPartitionFitsTheFileSystem(t *testing.T) {
+	c, _ := oneNode(t)
+	v := c.viewOfNodes()
+	if err := v.admitPartitions(strings.Repeat("n", 249), make([]assignment, 100_001)); protocol.CodeOf(err) != protocol.InvalidPartitions {
+		t.Error(err)
 	}
 }

@@ -51,6 +51,8 @@ type Options struct {
 	Shares ShareStates
 	// Activity gets the events of groups. It may be nil.
 	Activity *activity.Store
+	// Outdated tells whether another node may have become the coordinator unnoticed. It may be nil.
+	Outdated func() bool
 	// Reserve may be nil.
 	Reserve *budgets.Reserve
 }
@@ -144,7 +146,30 @@ func (c *Coordinator) Partition(group string) int32 {
 
 // ask runs a request on the group's shard.
 func ask[R kmsg.Response](ctx context.Context, c *Coordinator, group string, step coordinator.Step[*Machine]) (R, error) {
-	return coordinator.Await[R](c.begin(ctx, group, step))
+	resp, err := coordinator.Await[R](c.begin(ctx, group, step))
+	if err != nil {
+		return resp, err
+	}
+	return resp, c.mayGive(resp)
+}
+
+// fatalCodes end a member, and depend on who else is in its group.
+var fatalCodes = []protocol.Code{
+	protocol.FencedInstanceID, protocol.UnreleasedInstanceID, protocol.InconsistentGroupProtocol, protocol.GroupMaxSizeReached,
+	protocol.GroupIDNotFound, protocol.StreamsInvalidTopologyEpoch, protocol.StreamsTopologyFenced,
+}
+
+// mayGive withholds a fatal answer of a coordinator that may have been replaced. The answer has needed no
+// write, so nothing has confirmed the leadership.
+func (c *Coordinator) mayGive(resp kmsg.Response) (err error) {
+	if c.options.Outdated != nil && c.options.Outdated() {
+		protocol.EachError(resp, func(code protocol.Code, _ string) {
+			if slices.Contains(fatalCodes, code) {
+				err = coordinator.ErrNotCoordinator
+			}
+		})
+	}
+	return err
 }
 
 func (c *Coordinator) begin(ctx context.Context, group string, step coordinator.Step[*Machine]) *coordinator.Call[*Machine] {
@@ -364,7 +389,7 @@ func (c *Coordinator) deletable(t *kmsg.OffsetDeleteRequestTopic, resp *kmsg.Off
 	return known, len(known.Partitions) > 0
 }
 
-// ListGroups answers ListGroups, versions 0–5, with the groups of all shards, sorted
+// ListGroups answers ListGroups, versions 0–6, with the groups of all shards, sorted
 // by id. A loading shard fails the whole request. A shard that has moved to another
 // node is skipped. See OffsetFetch for reqMeter.
 func (c *Coordinator) ListGroups(ctx context.Context, reqMeter *meter.Meter, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {

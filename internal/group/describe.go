@@ -61,13 +61,17 @@ func (g *classicGroup) describe() kmsg.DescribeGroupsResponseGroup {
 	return d
 }
 
-// ListGroups lists the partition's groups sorted by id, versions 0–5. Filters are
+// ListGroups lists the partition's groups sorted by id, versions 0–6. Filters are
 // case-insensitive. An empty filter matches all groups.
 func (m *Machine) ListGroups(_ coordinator.Moment, to coordinator.Ticket, reqMeter *meter.Meter, req *kmsg.ListGroupsRequest) coordinator.Output {
 	resp := kmsg.NewPtrListGroupsResponse()
 	_, onlyActive := protocol.Tag(&req.UnknownTags, protocol.ActiveTag)
+	_, withOffsets := protocol.Tag(&req.UnknownTags, protocol.WithOffsetsTag)
 	for _, id := range m.sorted() {
 		g := m.groups[id]
+		if offsets := m.offsets[id]; withOffsets && (offsets == nil || len(offsets.committed) == 0) {
+			continue
+		}
 		if !anyOf(req.StatesFilter, g.state()) || !anyOf(req.TypesFilter, string(g.kind())) || onlyActive && m.silent[id] {
 			continue
 		}

@@ -129,5 +129,8 @@ func askMoving[R kmsg.Response](ctx context.Context, c *Coordinator, group strin
 		answer = reply.response
 	}
 	resp, _ := answer.(R) // it is nil after an error
-	return resp, err
+	if err != nil {
+		return resp, err
+	}
+	return resp, c.mayGive(resp)
 }

@@ -94,7 +94,9 @@ func (g *classicGroup) asConsumerGroup(image *metadata.Image) (records []coordin
 // cooperative member may still read partitions that its last JoinGroup listed and
 // its assignment does not. It must revoke them before another member gets them.
 func (g *classicGroup) asConsumerMember(c *classicMember, image *metadata.Image, since int32, assigned map[partitionID]bool) (m *consumerMember, why string) {
-	sub, subscribed := readSubscription(c.protocols[0].metadata)
+	// Only the subscription of the selected protocol is sure to list the partitions that the member owns.
+	selected := slices.IndexFunc(c.protocols, func(p classicProtocol) bool { return g.protocol != nil && p.name == *g.protocol })
+	sub, subscribed := readSubscription(c.protocols[max(0, selected)].metadata)
 	partitions, userData, ok := readAssignment(c.assignment)
 	switch {
 	case !subscribed || !ok:

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/coordinator"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/testkit/race"
 )
@@ -325,5 +326,15 @@ func TestMemberIDComesBeforeTheSubscription(t *testing.T) {
 	}
 	if got := protocol.Code(join(first.MemberID).ErrorCode); got != protocol.InconsistentGroupProtocol {
 		t.Errorf("a member without a subscription gets %v", got)
+	}
+}
+
+func TestUpgradeReadsTheSubscriptionOfTheSelectedProtocol(t *testing.T) {
+	g := &classicGroup{protocol: new("selected")}
+	member := &classicMember{id: "a", protocols: []classicProtocol{
+		{name: "preferred", metadata: subscription("other")}, {name: "selected", metadata: subscription("t")},
+	}}
+	if m, why := g.asConsumerMember(member, metadata.Empty(), 1, map[partitionID]bool{}); m == nil || !slices.Equal(m.sub.SubscribedTopicNames, []string{"t"}) {
+		t.Errorf("%+v, %s", m, why)
 	}
 }

@@ -3,6 +3,7 @@ package protocol
 import (
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -39,9 +40,30 @@ func Decode(key, version int16, body []byte) (kmsg.Request, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: body of api key %d version %d", err, key, version)
 	}
+	if key == int16(kmsg.ListGroups) && version == 6 {
+		return decodeListGroups6(checked), nil
+	}
 	request := NewRequest(key, version)
 	if err := request.ReadFrom(checked); err != nil {
 		return nil, fmt.Errorf("%w: body of api key %d version %d: %w", ErrMalformed, key, version, err)
 	}
 	return request, nil
+}
+
+// WithOffsetsTag stands for RequireCommittedOffsets of ListGroups (KIP-1388), which kmsg lacks. It is never on the wire.
+const WithOffsetsTag = 10_096
+
+// decodeListGroups6 takes a body that has been checked.
+func decodeListGroups6(body []byte) *kmsg.ListGroupsRequest {
+	r, req := kbin.Reader{Src: body}, &kmsg.ListGroupsRequest{Version: 6}
+	for _, filter := range []*[]string{&req.StatesFilter, &req.TypesFilter} {
+		*filter = make([]string, max(0, r.CompactArrayLen()))
+		for i := range *filter {
+			(*filter)[i] = r.CompactString()
+		}
+	}
+	if r.Bool() {
+		req.UnknownTags.Set(WithOffsetsTag, nil)
+	}
+	return req
 }

@@ -18,7 +18,7 @@ func everyVersion(t *testing.T, test func(t *testing.T, key, version int16)) {
 		if s == nil {
 			continue
 		}
-		for version := s.min; version <= s.max; version++ {
+		for version := s.min; version <= min(s.max, kmsg.RequestForKey(key).MaxVersion()); version++ {
 			t.Run(fmt.Sprintf("%s/%d", s.name, version), func(t *testing.T) { test(t, key, version) })
 		}
 	}

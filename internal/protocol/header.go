@@ -70,7 +70,8 @@ func (h *RequestHeader) Parse(frame []byte) (body []byte, err error) {
 	if h.ClientIDNull = n < 0; h.ClientID != string(id) {
 		h.ClientID = string(id)
 	}
-	if h.Version >= s.flexible {
+	// The rest of a later version's header is unknown. Its sender must still learn which versions to use.
+	if h.Version >= s.flexible && (h.Key != apiVersions || h.Version <= s.max) {
 		r.skipTags()
 	}
 	if r.bad {

@@ -37,7 +37,7 @@ func TestParseRequestHeaderTable(t *testing.T) {
 	}{
 		{name: "null client id", frame: []byte("\x00\x03\x00\x00\x00\x00\x00\x01\xff\xffbody"), want: RequestHeader{Key: 3, CorrelationID: 1, ClientIDNull: true}, body: "body"},
 		{name: "tagged fields are skipped", frame: []byte("\x00\x12\x00\x03\x00\x00\x00\x02\x00\x01c\x02\x07\x01x\x08\x00body"), want: RequestHeader{Key: 18, Version: 3, CorrelationID: 2, ClientID: "c"}, body: "body"},
-		{name: "unknown version of ApiVersions", frame: []byte("\x00\x12\x00\x63\x00\x00\x00\x02\x00\x01c\x00body"), want: RequestHeader{Key: 18, Version: 99, CorrelationID: 2, ClientID: "c"}, body: "body"},
+		{name: "unknown version of ApiVersions", frame: []byte("\x00\x12\x00\x63\x00\x00\x00\x02\x00\x01c\x7fnew"), want: RequestHeader{Key: 18, Version: 99, CorrelationID: 2, ClientID: "c"}, body: "\x7fnew"},
 		{name: "no body", frame: []byte("\x00\x12\x00\x00\x00\x00\x00\x02\x00\x00"), want: RequestHeader{Key: 18, CorrelationID: 2}},
 		{name: "empty", bad: true},
 		{name: "half a correlation id", frame: []byte("\x00\x12\x00\x00\x00\x00"), bad: true},

@@ -43,8 +43,8 @@ func APIName(key int16) string {
 	return ""
 }
 
-// Versions returns the version range of an API in Kafka 4.4.0. Produce is still
-// advertised from version 0.
+// Versions returns the version range of an API in Kafka 4.4.0, except that ListGroups also
+// has the later version 6. Produce is still advertised from version 0.
 func Versions(key int16) (minVersion, maxVersion int16, ok bool) {
 	s := shapeOf(key)
 	if s == nil {
@@ -79,7 +79,7 @@ var shapes = [...]shape{
 	13: {"LeaveGroup", 0, 5, 4, 24, `s (-2 s) (3+ [s ~s (5+ ~s)])`},
 	14: {"SyncGroup", 0, 5, 4, 21, `s 4 s (3+ ~s) (5+ ~s ~s) [s b]`},
 	15: {"DescribeGroups", 0, 6, 5, 22, `*s (3+ 1)`},
-	16: {"ListGroups", 0, 5, 3, 22, `(4+ *s) (5+ *s)`},
+	16: {"ListGroups", 0, 6, 3, 22, `(4+ *s) (5+ *s) (6+ 1)`},
 	17: {"SaslHandshake", 0, 1, never, 4, `s`},
 	18: {"ApiVersions", 0, 5, 3, 4, `(3+ s s) (5+ ~s 4)`},
 	19: {"CreateTopics", 2, 7, 5, 21, `[s 4 2 [4 *4] [s ~s]] 4 1`},

@@ -111,7 +111,7 @@ func (m *machine) check(img *metadata.Image, verb state.Verb, op *state.Op, s *s
 	case op.In(img) == nil:
 		return protocol.UnknownTopicOrPartition
 	case op.StartOffset < state.Unset || op.StartOffset > maxOffset || slices.ContainsFunc(op.Batches, invalidBatch):
-		return protocol.Errorf(protocol.InvalidRequest, "An offset is out of range.")
+		return protocol.Errorf(protocol.InvalidRequest, "An offset, a delivery count or a state is out of range.")
 	case verb == state.Write && len(s.Batches)+2*len(op.Batches) > maxBatches && len(merged(s.State, op.State).Batches) > maxBatches:
 		return protocol.Errorf(protocol.InvalidRequest, "A share partition has at most %d state batches.", maxBatches)
 	case verb == state.Initialize && s == nil && m.full(op.Key):
@@ -124,7 +124,7 @@ func (m *machine) check(img *metadata.Image, verb state.Verb, op *state.Op, s *s
 const maxOffset = math.MaxInt64 / 2
 
 func invalidBatch(b inflight.Batch) bool {
-	return b.First < 0 || b.First > b.Last || b.Last > maxOffset
+	return b.First < 0 || b.First > b.Last || b.Last > maxOffset || b.Deliveries < 0 || b.State < inflight.Available || b.State > inflight.Archived
 }
 
 // initialize resets a state. A request that is repeated in the same state epoch

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 	"ottla/internal/storage/logfile"
+	"ottla/internal/testkit/answers"
 	"ottla/internal/testkit/workload"
 )
 
@@ -87,6 +88,9 @@ func (m *machine) inspect(p *process) {
 	m.checkStarted(p, inside.Replicas)
 	for !p.stopping {
 		m.metadata.checkQuorum(m, inside.Quorum())
+		if found := answers.Unexpected(p.node.Metrics()); found != nil {
+			m.fail("unexpected-answer", "%s: %s, which clients do not expect", m.name, found[0])
+		}
 		m.inspectReplicas(p, inside.Replicas)
 		if m.bucket != nil && m.broker {
 			m.checkWhole(p, inside.Bucket)
