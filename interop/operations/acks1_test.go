@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,7 +14,7 @@ import (
 	"ottla/interop/target"
 )
 
-// Each round takes the leadership of some partitions away five times: by a stop, by two elections of
+// Each round replaces leaders at least five times: by a stop, by two elections of
 // preferred leaders, and by two moves.
 func TestPlannedChangesLoseNoRecordWithAcks1(t *testing.T) {
 	if !target.Long() {
@@ -31,15 +32,16 @@ func TestPlannedChangesLoseNoRecordWithAcks1(t *testing.T) {
 		c.eventually("records of "+name, func() bool { return strings.Contains(admin.run("ottla consume load -e | tail -n 50"), name) })
 	}
 	for round := range 10 {
-		c.nodes[round%3].run("systemctl restart ottla")
-		admin.run("ottla cluster health --wait")
+		c.changeLeaders(func() {
+			c.nodes[round%3].run("systemctl restart ottla")
+			admin.run("ottla cluster health --wait")
+		})
 		admin.run("ottla cluster elect --execute")
-		c.move("1,2,3")
-		admin.run("ottla cluster elect --execute")
-		c.move("2,3") // it ends at once
-		c.move("1,3") // it ends when broker 1 has caught up
-		c.move("1,2,3")
-		c.move("3,2,1")
+		c.prefer("3,2,1")
+		c.changeLeaders(func() { c.prefer("1,2,3") })
+		c.changeLeaders(func() { c.move("2,3") }) // it ends at once
+		c.changeLeaders(func() { c.move("1,3") }) // it ends when broker 1 has caught up
+		c.changeLeaders(func() { c.prefer("2,3,1") })
 	}
 	acked := map[string]string{}
 	for name, stop := range stops {
@@ -57,7 +59,23 @@ func TestPlannedChangesLoseNoRecordWithAcks1(t *testing.T) {
 
 // move places partition 0, and waits until that is done.
 func (c *cluster) move(replicas string) {
-	c.nodes[0].run("ottla cluster reassign --execute --wait load:0=" + replicas)
+	c.nodes[0].run("ottla cluster reassign --execute load:0=" + replicas)
+}
+
+func (c *cluster) prefer(replicas string) {
+	c.move(replicas)
+	c.nodes[0].run("ottla cluster elect --execute")
+}
+
+// changeLeaders makes sure that a step replaces the leader of some partition.
+func (c *cluster) changeLeaders(step func()) {
+	c.Helper()
+	leaders := func() []string {
+		return regexp.MustCompile(`"leader": *\d+`).FindAllString(c.nodes[0].run("ottla topic describe load --format json"), -1)
+	}
+	before := leaders()
+	step()
+	c.eventually("another leader", func() bool { return !slices.Equal(leaders(), before) })
 }
 
 // startHasty starts a producer. stop returns its output.
