@@ -78,8 +78,7 @@ func (p *Partition) propose(add []Member, remove []int32) {
 	}
 	p.proposal = &Proposal{LeaderEpoch: p.state.leaderEpoch, PartitionEpoch: p.state.partitionEpoch, ISR: append(isr, add...)}
 	p.activate()
-	m := p.state.source
-	if p.role.is(leading) && (m.Notified || slices.Contains(m.Removing, p.node) || slices.Contains(remove, p.node)) {
+	if p.role.is(leading) && (p.mustGo() || slices.Contains(remove, p.node)) {
 		p.yield()
 	}
 	p.offer()

@@ -210,3 +210,18 @@ func TestFollowerWithDeletedRecordsStaysOutOfTheISR(t *testing.T) {
 		t.Errorf("no proposal at the new log start: %v", err)
 	}
 }
+
+func TestFollowerJoinsAStoppingLeaderOnlyWithAllPromisedRecords(t *testing.T) {
+	l := newLeader(t, self)
+	c := topicConfig()
+	c.MinInsyncReplicas = 2
+	l.configure(&c)
+	if !l.Promise(mustAppend(t, l.Partition, 5)) {
+		t.Fatal("a leader without followers in sync has nobody to wait for")
+	}
+	l.options.stopping.Store(true)
+	l.fetch(other, 10)
+	l.want(10, "", "at the high watermark")
+	l.fetch(other, 15)
+	l.want(10, "[{1 -1} {2 1}]", "at the end")
+}

@@ -44,8 +44,14 @@ func (p *Partition) Promise(a storage.Appended) bool {
 	return true
 }
 
-// yields is called with mu held, like the next four methods.
+// yields is called with mu held, like the next five methods.
 func (p *Partition) yields() bool { return p.yielding > 0 || p.options.stopping.Load() }
+
+// mustGo tells whether the next change of the ISR may be followed by another leader.
+func (p *Partition) mustGo() bool {
+	m := p.state.source
+	return m.Notified || slices.Contains(m.Removing, p.node) || p.options.stopping.Load()
+}
 
 func (p *Partition) yield() {
 	p.yielding = yieldChecks
