@@ -13,7 +13,7 @@ import (
 //
 // ClusterAction on the cluster.
 func (h *Handler) brokerHeartbeat(ctx context.Context, r *Request, req *kmsg.BrokerHeartbeatRequest) (kmsg.Response, error) {
-	for _, tag := range []uint32{protocol.LogEndsTag, protocol.LogDoubtsTag, protocol.StatusTag} {
+	for _, tag := range []uint32{protocol.LogEndsTag, protocol.LogDoubtsTag, protocol.AheadTag, protocol.StatusTag} {
 		if value, found := protocol.HeartbeatTag(r.Body, tag); found {
 			req.UnknownTags.Set(tag, bytes.Clone(value)) // the decision may outlive the request
 		}

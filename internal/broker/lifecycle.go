@@ -180,6 +180,9 @@ func (n *Node) heartbeat(ctx context.Context, wantShutdown bool) (*kmsg.BrokerHe
 		req.UnknownTags.Set(protocol.LogEndsTag, protocol.AppendLogEnds(nil, ends))
 		req.UnknownTags.Set(protocol.LogDoubtsTag, protocol.AppendLogDoubts(nil, ends))
 	}
+	if wantShutdown {
+		req.UnknownTags.Set(protocol.AheadTag, protocol.AppendLogEnds(nil, n.replicas.Ahead(maxLogEnds)))
+	}
 	status := n.status()
 	if n.hasPeers() {
 		req.UnknownTags.Set(protocol.StatusTag, status.AppendTo(nil))
@@ -330,11 +333,6 @@ func (n *Node) yield() {
 	ctx, cancel := context.WithTimeout(context.Background(), retireTimeout)
 	defer cancel()
 	n.replicas.Yield(ctx)
-	if alone := n.replicas.Unreplicated(); alone != nil {
-		first := alone[0].TopicPartition()
-		n.env.Log.Warn("the broker stops with records of producers with acks=1 that no follower has; they are lost if another replica leads before it returns",
-			"topic", first.Topic, "partition", first.Partition, "other partitions", len(alone)-1)
-	}
 }
 
 // retire asks to go (controlled shutdown) and waits until the controller has moved
@@ -361,6 +359,10 @@ func (n *Node) retire(ctx context.Context) {
 		n.env.Log.Warn("the broker stops without having handed its leaderships to other brokers", "error", err)
 	}
 	n.publisher.await(ctx, n.controller.Image().Offset)
+	if ahead := n.replicas.Ahead(maxLogEnds); ahead != nil {
+		n.env.Log.Warn("the broker stops with records of producers with acks=1 that its followers lack, and no controller knows",
+			"partitions", len(ahead), "remedy", "start this broker before the others, or they may go on without those records")
+	}
 }
 
 // retireTimeout limits the controlled shutdown. After it, the controller has to detect

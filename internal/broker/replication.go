@@ -30,13 +30,20 @@ func (n *Node) openReplicas() {
 	n.replicas = replica.NewManager(replica.Options{
 		NodeID: n.static.NodeID, Storage: n.storage, Durability: n.static.Ottla.Durability, TopicConfig: n.topicConfig, Pause: n.pauseDisputed,
 		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs, ChooseDir: n.dirOfMove, SetBack: n.setBack.Load,
-		Repairs: n.repairs, ComparesLogs: n.comparesLogs, Truncated: n.recordTruncation,
+		Repairs: n.repairs, ComparesLogs: n.comparesLogs, Truncated: n.recordTruncation, CannotYield: n.cannotYield,
 		StoppedCleanly: func() bool { return n.previousEpoch > epochAfterLoss && !n.setBack.Load() },
 	})
 	n.replicas.Hold(n.static.HeldTopics)
 	n.controller.Subscribe(n.replicas.Replayed)
 	n.controller.Subscribe(n.compareLastRun)
 	n.replication.Start(n.replicas)
+}
+
+// cannotYield is replica.Options.CannotYield. It leaves alone a topic whose min.insync.replicas somebody has
+// chosen, because that topic takes such writes in Apache Kafka.
+func (n *Node) cannotYield(topic string) bool {
+	origin, _ := n.controller.Image().Config(metadata.ResourceConfigOrigins, topic, "min.insync.replicas")
+	return origin == metadata.OriginSourceDefault && (n.transport.MajorityEnded() || int64(n.env.Elapsed()) >= n.sessionEnd.Load())
 }
 
 // comparesLogs is replica.Options.ComparesLogs.

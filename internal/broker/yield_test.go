@@ -6,12 +6,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/activity"
 	"ottla/internal/facts"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/storage"
 )
@@ -40,14 +42,16 @@ func (r *replicaSet) slowFollowers() *hastyProducer {
 		for !p.stopped.Load() {
 			value, began := fmt.Sprint(len(p.acked)), time.Now()
 			resp, err := c.try(produceOf("t", 0, 1, batch(nil, value)))
-			if p.longest = max(p.longest, time.Since(began)); err != nil || resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode != 0 {
+			p.longest = max(p.longest, time.Since(began))
+			if err != nil || resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode != 0 {
 				return
 			}
 			p.acked = append(p.acked, value)
 			time.Sleep(2 * time.Millisecond)
 		}
 	})
-	r.letPass(105 * time.Millisecond)
+	time.Sleep(105 * time.Millisecond)
+	synctest.Wait()
 	return p
 }
 
@@ -128,11 +132,64 @@ func TestFollowerThatHangsIsNotElected(t *testing.T) {
 	}, patient...)
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		p, began := hang(r), time.Now()
-		if r.stop(1); time.Since(began) > 7*time.Second {
+		r.stop(1)
+		if time.Since(began) > 7*time.Second {
 			t.Errorf("the stop took %v", time.Since(began))
 		}
 		r.wantKept(p, 3)
 	}, patient...)
+}
+
+func (r *replicaSet) writeHastily(values ...string) protocol.Code {
+	return protocol.Code(ask[*kmsg.ProduceResponse](r.connect(1), 9, produceOf("t", 0, 1, batch(nil, values...))).Topics[0].Partitions[0].ErrorCode)
+}
+
+func TestPartitionWaitsForAStoppedLeaderThatIsAheadOfTheELR(t *testing.T) {
+	t.Parallel()
+	for _, ahead := range []bool{false, true} {
+		onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
+			r.write("a")
+			r.stop(3)
+			r.stop(2)
+			if ahead {
+				wantCode(t, "acks=1", int16(r.writeHastily("b")), protocol.None)
+				r.written = append(r.written, "b")
+			}
+			r.stop(1)
+			r.start(2, 3)
+			r.letPass(10 * time.Second)
+			if r.state().Leader == metadata.NoLeader != ahead {
+				t.Errorf("ahead: %t; %+v", ahead, r.state())
+			}
+			r.start(1)
+			r.agree(1, 2, 3)
+		})
+	}
+}
+
+// The last node of a cluster cannot tell a controller that it is ahead.
+func TestStopOfAllNodesOneByOne(t *testing.T) {
+	t.Parallel()
+	for _, set := range [][]string{nil, {"min.insync.replicas=2"}} {
+		inCluster(t, func(t *testing.T, c *cluster) {
+			r := &replicaSet{cluster: c}
+			r.place("t", 1, 2, 3)
+			r.write("a")
+			r.stop(3)
+			r.stop(2)
+			r.letPass(time.Second)
+			chosen := set != nil
+			wantCode(t, "acks=1", int16(r.writeHastily("b")), map[bool]protocol.Code{false: protocol.NotEnoughReplicas}[chosen])
+			r.stop(1)
+			r.start(2, 3)
+			r.write("c")
+			r.start(1)
+			r.agree(1, 2, 3)
+			if events := r.truncations(1); len(events) == 1 != chosen {
+				t.Errorf("%v: events %+v", set, events)
+			}
+		}, set...)
+	}
 }
 
 func TestLossOfAcks1InACrashIsAnEvent(t *testing.T) {
@@ -147,8 +204,7 @@ func TestLossOfAcks1InACrashIsAnEvent(t *testing.T) {
 				for _, other := range []string{"n2", "n3", "n9"} {
 					r.net.Cut("n1", other)
 				}
-				resp := ask[*kmsg.ProduceResponse](r.connect(1), 9, produceOf("t", 0, 1, batch(nil, "b", "c")))
-				wantCode(t, "acks=1", resp.Topics[0].Partitions[0].ErrorCode, protocol.None)
+				wantCode(t, "acks=1", int16(r.writeHastily("b", "c")), protocol.None)
 				r.letPass(100 * time.Millisecond)
 				fault(r)
 				r.write("d")

@@ -122,6 +122,9 @@ func heartbeat(v *view, req *kmsg.BrokerHeartbeatRequest, p pulse) ([]metadata.M
 		return nil, nil, err
 	}
 	b := v.img.Broker(req.BrokerID)
+	if records := emptyELRs(v, req); records != nil { // the next heartbeat goes on
+		return records, heartbeatResponse(req, unfenced, p.registered, v.img.Offset+int64(len(records))), nil
+	}
 	state := nextState(v, b, req, p)
 	records, err := stateRecords(v, b, state)
 	if err != nil {

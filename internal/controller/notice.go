@@ -5,7 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/metadata"
+	"ottla/internal/protocol"
 	"ottla/internal/xsync"
 )
 
@@ -73,6 +76,19 @@ func (given notices) add(img *metadata.Image, records []metadata.Message) (due [
 		given[id], due = p.LeaderEpoch, append(due, notice)
 	}
 	return due
+}
+
+// emptyELRs lets the partitions in which a stopping leader is ahead of the ELR wait for that leader.
+func emptyELRs(v *view, req *kmsg.BrokerHeartbeatRequest) (records []metadata.Message) {
+	ahead, _ := protocol.Tag(&req.UnknownTags, protocol.AheadTag)
+	for _, e := range protocol.ParseLogEnds(ahead, nil) {
+		change := metadata.NewPartitionChangeRecord()
+		change.TopicID, change.PartitionID, change.EligibleLeaderReplicas = e.TopicID, e.Partition, []int32{}
+		if _, p := changedPartition(v.img, change); p != nil && p.Leader == req.BrokerID && len(p.ELR) > 0 {
+			records = append(records, change)
+		}
+	}
+	return records
 }
 
 // changedPartition returns nil unless a record changes a partition that exists.

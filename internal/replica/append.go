@@ -126,7 +126,7 @@ func (p *Partition) beginAppend(wanted int32, acks int16, by writer) (epoch int3
 		return 0, errRestoring
 	case !by.mayWrite(p.state.config.Mirror):
 		return 0, by.refusal()
-	case acks == AcksAll && p.state.underMinISR():
+	case p.state.underMinISR() && (acks == AcksAll || acks == AcksLeader && p.mayBePassedOver()):
 		return 0, fmt.Errorf("%w: %d of at least %d for %s-%d", ErrNotEnoughReplicas, len(p.state.isr), p.state.minISR(), p.tp.Topic, p.tp.Partition)
 	}
 	p.beginWrite()

@@ -23,6 +23,9 @@ type elections int8
 
 const (
 	allClean elections = iota
+	// someFromELR means that a leader came from outside the ISR. It has all committed records, but not those
+	// that producers with acks=1 have written meanwhile.
+	someFromELR
 	// someUnseen means that a snapshot of the metadata has hidden some.
 	someUnseen
 	someUnclean
@@ -32,8 +35,12 @@ const (
 // partition that is new to the metadata of this node.
 func (e elections) after(node int32, was, is *metadata.Partition) elections {
 	switch {
-	case slices.Contains(is.ISR, node), slices.Contains(is.ELR, node), !slices.Contains(is.Replicas, node):
+	case slices.Contains(is.ISR, node), !slices.Contains(is.Replicas, node):
 		return allClean
+	case was != nil && slices.Contains(was.ELR, is.Leader):
+		return max(e, someFromELR)
+	case slices.Contains(is.ELR, node):
+		return min(e, someFromELR)
 	case is.Recovering:
 		return someUnclean
 	case was == nil && is.LeaderEpoch > 0, was != nil && is.LeaderEpoch > was.LeaderEpoch && is.PartitionEpoch > was.PartitionEpoch+1:

@@ -171,8 +171,11 @@ func (f *Follower) Append(batches []byte, highWatermark, logStart int64) error {
 func (f *Follower) Truncate(leader EpochEnd) error {
 	p := f.Partition
 	return f.write(func(log *storage.Log) error {
-		defer f.breakPromises()
-		to, elected := leader.EndOffset, p.options.cuts.electionsOf(p)
+		to, elected, suspect := leader.EndOffset, p.options.cuts.electionsOf(p), int64(0)
+		if elected == someFromELR { // a clean stop has forgotten what was promised
+			suspect = log.EndOffset()
+		}
+		defer f.breakPromises(suspect)
 		if to == 0 && log.Config().Compact && p.hw.Load() > 0 { // see ReadForFollower
 			if elected == someUnclean { // a leader that began empty answers in the same way
 				f.keep(log.LocalStartOffset())

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ottla/internal/facts"
+	"ottla/internal/protocol"
 	"ottla/internal/storage"
 	"ottla/internal/xsync"
 )
@@ -16,6 +17,9 @@ import (
 //  1. It answers acks=1 like acks=all, so it makes no further promise.
 //  2. It holds its next proposal back, or its stop, until the ISR has all that it has promised.
 //  3. If a follower takes too long, it proposes the ISR without that follower, which then is not elected.
+//
+// Below min.insync.replicas, a follower outside the ISR may be elected too. A leader that stops therefore
+// names those partitions to the controller (Ahead), and they wait for its return.
 //
 // A leader yields when its broker stops, when the controller has given notice, and when its own proposal
 // may end its leadership.
@@ -36,8 +40,7 @@ const (
 func (p *Partition) Promise(a storage.Appended) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	hasHeir := func(r followerState) bool { return r.counts() }
-	if !p.role.is(leading) || a.LeaderEpoch < p.state.ledSince || p.yields() && slices.ContainsFunc(p.followers, hasHeir) {
+	if !p.role.is(leading) || a.LeaderEpoch < p.state.ledSince || p.yields() && len(p.followers) > 0 {
 		return false
 	}
 	p.promised = max(p.promised, a.LastOffset+1)
@@ -82,7 +85,8 @@ func (p *Partition) checkYield() []int32 {
 		return nil
 	}
 	p.activate()
-	if p.yielding--; p.yielding >= yieldChecks-patientChecks {
+	p.yielding--
+	if p.yielding >= yieldChecks-patientChecks {
 		return nil
 	}
 	return p.lacking()
@@ -109,28 +113,37 @@ func (m *Manager) Yield(ctx context.Context) {
 	}
 }
 
-// Unreplicated lists the partitions with acknowledged records that may be only on this node, although
-// they have other replicas.
-func (m *Manager) Unreplicated() (partitions []*Partition) {
+// Ahead lists the partitions in which this leader has acknowledged a record that an electable follower
+// lacks. After Yield that is one in the ELR, unless the controller has not answered.
+func (m *Manager) Ahead(limit int) (ends []protocol.LogEnd) {
 	for p := range m.All() {
 		p.mu.Lock()
-		copied := func(r followerState) bool { return r.offset >= p.promised }
-		if p.role.is(leading) && p.hw.Load() < p.promised && len(p.followers) > 0 && !slices.ContainsFunc(p.followers, copied) {
-			partitions = append(partitions, p)
+		lacks := func(r followerState) bool {
+			return (r.inSync || slices.Contains(p.state.source.ELR, r.id)) && max(r.offset, p.hw.Load()) < p.promised
+		}
+		if p.role.is(leading) && len(ends) < limit && slices.ContainsFunc(p.followers, lacks) {
+			ends = append(ends, protocol.LogEnd{TopicID: p.tp.TopicID, Partition: p.tp.Partition, LeaderEpoch: p.state.leaderEpoch, Offset: p.promised})
 		}
 		p.mu.Unlock()
 	}
-	return partitions
+	return ends
 }
 
-// breakPromises reports the promised records that a truncation has removed.
-func (f *Follower) breakPromises() {
+// breakPromises reports the promised records that a truncation has removed. The records below suspect count
+// as promised, too.
+func (f *Follower) breakPromises(suspect int64) {
 	p, end := f.Partition, f.Log.EndOffset()
 	p.mu.Lock()
-	promised := p.promised
+	promised := max(p.promised, suspect)
 	p.promised = min(promised, end)
 	p.mu.Unlock()
 	if end < promised && p.options.Truncated != nil {
 		p.options.Truncated(facts.Offsets{Topic: p.tp.Topic, Partition: p.tp.Partition, From: promised, To: end})
 	}
+}
+
+// mayBePassedOver tells whether a follower outside the ISR may lead next, although this leader does not crash.
+// That happens if all nodes are stopped one by one, and started in another order. Called with mu held.
+func (p *Partition) mayBePassedOver() bool {
+	return len(p.state.source.ELR) > 0 && p.options.CannotYield != nil && p.options.CannotYield(p.tp.Topic)
 }
