@@ -16,7 +16,7 @@ func (h *Handler) noteErasure(ctx context.Context, r *Request, text []byte) erro
 	}
 	var e protocol.Erasure
 	switch err := json.Unmarshal(text, &e); {
-	case err != nil:
+	case err != nil, len(e.Keys) == 0: // without keys, the sender asks whether this release knows erasures
 		return err
 	case !h.allowsRecords(r, acl.Write, e.Topic):
 		return fmt.Errorf("you need Write on the topic %s", e.Topic)

@@ -40,7 +40,7 @@ func TestErasureNeedsWriteOnItsTopic(t *testing.T) {
 		for op, want := range map[acl.Operation]bool{acl.Read: false, acl.Write: true} {
 			x.allowOnly(acl.Topic, "t", op)
 			req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
-			req.UnknownTags.Set(protocol.ErasureTag, []byte(`{"topic":"t"}`))
+			req.UnknownTags.Set(protocol.ErasureTag, []byte(`{"topic":"t","keys":[{}]}`))
 			noted = 0
 			problem, _ := protocol.Tag(&ask[*kmsg.MetadataResponse](x, 12, req).UnknownTags, protocol.ErasureTag)
 			if noted == 1 != want || strings.Contains(string(problem), "need Write") == want {

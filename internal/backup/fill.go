@@ -41,7 +41,7 @@ func (s *Service) fillTopic(ctx context.Context, id metadata.UUID, led []*replic
 		return err
 	}
 	if !withErased {
-		src.erased = src.point.ErasedSince(img)
+		src.erased = src.point.ErasedIn(img)
 	}
 	if len(src.keys) > t.NumPartitions() {
 		return fmt.Errorf("%s has more partitions than %s: add them", from, t.Name)

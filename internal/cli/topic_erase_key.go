@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -63,7 +64,7 @@ func (a *App) runEraseKey(ctx context.Context, f *getFlags, topic, text string, 
 	if execute {
 		writing, cancel := context.WithTimeout(ctx, f.link.timeout)
 		defer cancel()
-		if err := erase(writing, cl, topic, key, keys); err != nil {
+		if err := a.erase(writing, cl, topic, key, keys); err != nil {
 			return err
 		}
 	}
@@ -75,7 +76,7 @@ func (a *App) runEraseKey(ctx context.Context, f *getFlags, topic, text string, 
 
 // erase writes the missing tombstones, and records the erasure. It does the latter even if the topic has
 // no record of the key, because a restore point may.
-func erase(ctx context.Context, cl *kgo.Client, topic string, key client.Key, found []client.StoredKey) error {
+func (a *App) erase(ctx context.Context, cl *kgo.Client, topic string, key client.Key, found []client.StoredKey) error {
 	var tombstones []*kgo.Record
 	var erased []client.StoredKey
 	for _, k := range found {
@@ -94,7 +95,10 @@ func erase(ctx context.Context, cl *kgo.Client, topic string, key client.Key, fo
 	if len(found) == 0 {
 		erased = []client.StoredKey{{Partition: -1, Key: key.Bytes}}
 	}
-	if err := client.NoteErasure(ctx, cl, topic, erased); err != nil {
+	if err := client.NoteErasure(ctx, cl, topic, erased); errors.Is(err, client.ErrNoErasures) {
+		a.Notef("ottla: a broker runs Apache Kafka or an older release, so the erasure is not recorded, and a restore from a backup would bring the key back. " +
+			"If the cluster has restore points, run the command again after its upgrade")
+	} else if err != nil {
 		return fmt.Errorf("the key has its tombstones, but a restore would bring it back, because the erasure is not recorded: %s. Run the command again", client.Explain(err))
 	}
 	return nil

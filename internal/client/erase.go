@@ -80,8 +80,11 @@ func collectKeys(ctx context.Context, cl *kgo.Client, q KeyQuery) ([]StoredKey, 
 	}), nil
 }
 
+// ErrNoErasures means that a broker runs Apache Kafka, or a release that does not record erasures.
+var ErrNoErasures = errors.New("the broker does not record erasures")
+
 // NoteErasure tells the cluster that keys are erased, so that no restore brings them back. Each has the
-// offset of its tombstone. Apache Kafka ignores it, and has no restore points.
+// offset of its tombstone. Without keys it only finds out whether the cluster would.
 func NoteErasure(ctx context.Context, cl *kgo.Client, topic string, keys []StoredKey) error {
 	erasure := protocol.Erasure{Topic: topic}
 	for _, k := range keys {
@@ -97,7 +100,9 @@ func NoteErasure(ctx context.Context, cl *kgo.Client, topic string, keys []Store
 	if err != nil {
 		return err
 	}
-	if problem, _ := protocol.Tag(&resp.UnknownTags, protocol.ErasureTag); len(problem) > 0 {
+	if problem, known := protocol.Tag(&resp.UnknownTags, protocol.ErasureTag); !known {
+		return ErrNoErasures
+	} else if len(problem) > 0 {
 		return errors.New(string(problem))
 	}
 	return nil

@@ -14,31 +14,55 @@ func (p *Point) Precedes(e metadata.Erasure) bool {
 	return !p.Image.HasErasure(e) || has && part.End <= e.Offset
 }
 
-// Erased has the keys that a restore leaves out, by the topic's id in the point.
-type Erased map[metadata.UUID]map[protocol.KeyHash]bool
+// Erased has the records that a restore leaves out, by the topic's id in the point.
+type Erased map[metadata.UUID]*ErasedKeys
 
-// ErasedSince returns the keys of the point's topics that newer metadata knows to be erased.
-func (p *Point) ErasedSince(newer *metadata.Image) Erased {
+// ErasedKeys are the erased keys of one topic.
+type ErasedKeys struct {
+	// Later were erased after the point, so all their records go.
+	Later map[protocol.KeyHash]bool
+	// tombstones has the offsets of those that the point has. The records below them may await compaction.
+	tombstones map[placedKey]int64
+}
+
+type placedKey struct {
+	hash      protocol.KeyHash
+	partition int32
+}
+
+// ErasedIn returns the erased keys of the point's topics, as far as the point or newer metadata knows them.
+func (p *Point) ErasedIn(newer *metadata.Image) Erased {
 	erased := Erased{}
-	for e := range newer.Erasures() {
-		t := p.Image.TopicByName(e.Topic)
-		if t == nil || !p.Precedes(e) {
-			continue
+	for _, img := range []*metadata.Image{p.Image, newer} {
+		for e := range img.Erasures() {
+			t := p.Image.TopicByName(e.Topic)
+			if t == nil {
+				continue
+			}
+			if erased[t.ID] == nil {
+				erased[t.ID] = &ErasedKeys{map[protocol.KeyHash]bool{}, map[placedKey]int64{}}
+			}
+			if p.Precedes(e) {
+				erased[t.ID].Later[e.Hash] = true
+			} else if e.TopicID == t.ID {
+				erased[t.ID].tombstones[placedKey{e.Hash, e.Partition}] = e.Offset
+			}
 		}
-		if erased[t.ID] == nil {
-			erased[t.ID] = map[protocol.KeyHash]bool{}
-		}
-		erased[t.ID][e.Hash] = true
 	}
 	return erased
 }
 
-// Count returns the number of keys.
+// Count returns the number of keys that were erased after the point.
 func (e Erased) Count() (n int) {
 	for _, keys := range e {
-		n += len(keys)
+		n += len(keys.Later)
 	}
 	return n
+}
+
+func (keys *ErasedKeys) have(partition int32, r *record.Record) bool {
+	hash := protocol.HashKey(r.Key)
+	return r.Key != nil && (keys.Later[hash] || r.Offset < keys.tombstones[placedKey{hash, partition}])
 }
 
 // Filter returns a sink that passes the batches on without the records of erased keys. Each batch stays,
@@ -51,7 +75,7 @@ func (e Erased) Filter(codecs *record.Codecs, sink Sink) Sink {
 		}
 		kept, builder := make([]byte, 0, len(batches)), new(record.Builder)
 		for _, b := range extent.Split(batches) {
-			b, err := without(keys, b, codecs, builder)
+			b, err := keys.remove(k.Partition, b, codecs, builder)
 			if err != nil {
 				return err
 			}
@@ -61,7 +85,7 @@ func (e Erased) Filter(codecs *record.Codecs, sink Sink) Sink {
 	}
 }
 
-func without(keys map[protocol.KeyHash]bool, b record.Batch, codecs *record.Codecs, builder *record.Builder) (record.Batch, error) {
+func (keys *ErasedKeys) remove(partition int32, b record.Batch, codecs *record.Codecs, builder *record.Builder) (record.Batch, error) {
 	if b.IsControl() {
 		return b, nil
 	}
@@ -72,7 +96,7 @@ func without(keys map[protocol.KeyHash]bool, b record.Batch, codecs *record.Code
 		if err != nil {
 			return nil, err
 		}
-		if r.Key == nil || !keys[protocol.HashKey(r.Key)] {
+		if !keys.have(partition, &r) {
 			builder.AppendAt(r.OffsetDelta, r.Timestamp, r.Key, r.Value, r.Headers...)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"ottla/internal/metadata"
 )
 
-// findErased finds the keys that were erased after the point. The first node asks the newest point that
+// findErased finds the records of erased keys. The first node asks the newest point that
 // can be read, and names it in the plan, so that all replicas lack the same records.
 func (r *restorer) findErased(ctx context.Context) error {
 	if r.Plan.Scanned != "" || r.Draft && r.WithErased || !r.Draft && r.Plan.Erasures == (point.Name{}) {
@@ -30,7 +30,7 @@ func (r *restorer) findErased(ctx context.Context) error {
 			return fmt.Errorf("read which keys were erased: %s. Begin again on empty folders", err.Error())
 		}
 	}
-	if r.erased = r.point.ErasedSince(newer.Image); len(r.erased) > 0 {
+	if r.erased = r.point.ErasedIn(newer.Image); len(r.erased) > 0 {
 		r.Plan.Erasures = name
 	}
 	return nil

@@ -73,12 +73,12 @@ func (r *restorer) selectTopics(context.Context) error {
 	return nil
 }
 
-// findTiered finds the heads that stay in the bucket. A topic with erased keys must be read, so it goes
-// to the disks, and the new cluster uploads it again.
+// findTiered finds the heads that stay in the bucket. A topic that lacks the tombstones of erased keys
+// must be read, so it goes to the disks, and the new cluster uploads it again.
 func (r *restorer) findTiered(context.Context) error {
 	for k, part := range r.point.Partitions {
-		head, topic := r.point.Heads[k], r.point.Image.TopicByID(k.TopicID).Name
-		if head.Tiered && part.Start < part.Tail && r.isTiered(topic) && r.erased[k.TopicID] == nil {
+		head, topic, erased := r.point.Heads[k], r.point.Image.TopicByID(k.TopicID).Name, r.erased[k.TopicID]
+		if head.Tiered && part.Start < part.Tail && r.isTiered(topic) && (erased == nil || len(erased.Later) == 0) {
 			r.tiered[k] = head.From(part.Start) // the check of a point ignores the objects below its start
 		}
 	}

@@ -43,7 +43,7 @@ func TestRestoreLeavesErasedKeysOut(t *testing.T) {
 	o.want("restore $URL --topic users --as asked --with-erased-keys --at "+early, 0, "So do erased keys")
 	o.wantValues("asked", "ann-1", "ann-2", "bob-1", "cid-1")
 	o.want("restore $URL --topic users --as newer --at "+late, 0, "")
-	o.want("get newer ann", 0, "ann-3")
+	o.wantValues("newer", "ann-3", "bob-1", "cid-1") // the tombstone of bob awaits compaction
 	o.awaitPoint("last")
 	o.node.stop()
 

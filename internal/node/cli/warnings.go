@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strconv"
@@ -79,7 +80,11 @@ func (t *topicRestore) warnings(ctx context.Context, r restoredTopic, own, confi
 		return all
 	}
 	if strings.Contains(configs["cleanup.policy"]+t.oldConfigs["cleanup.policy"], "compact") {
-		add(client.ValuesReverted, true, "%s gets the keys that were deleted from %s since then. %s", t.name, t.topic, erasuresKnown(t.erased, "in this cluster"))
+		erased := erasuresKnown(t.erased, "in this cluster")
+		if errors.Is(client.NoteErasure(ctx, t.client, t.topic, nil), client.ErrNoErasures) {
+			erased = "So do erased keys, because the cluster runs an older release; erase them again"
+		}
+		add(client.ValuesReverted, true, "%s gets the keys that were deleted from %s since then. %s", t.name, t.topic, erased)
 	}
 	if r.Paused {
 		add(client.RecordsRepeated, true, "once started, %s delivers records that were cancelled since, or that its target no longer has", t.name)

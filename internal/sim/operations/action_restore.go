@@ -44,6 +44,7 @@ func (w *world) bringBack(from snapshot, source, name string) *topic {
 	t.source, t.records, t.extent = source, maps.Clone(old.records), old.extent
 	t.former = append(slices.Clone(old.former), old.id)
 	w.mustWarn(true, client.RecordsLost, name) // a plan does not know what came after the point
+	w.mayWarn(w.settings.compacted(name), client.ValuesReverted, name)
 	w.mayWarn(w.settings.expired(name, t.oldest), client.RecordsDeleted, name)
 
 	if w.settings.target(name) == "" {

@@ -28,5 +28,6 @@ func (w *world) restoreCluster(c choice) bool {
 	w.settings.set(ofBroker, "", config.RetentionPaused, "true")
 	w.mustWarn(true, client.RecordsLost, "")
 	w.mustWarn(true, client.OffsetsOutdated, "")
+	w.mayWarn(true, client.ValuesReverted, "") // the point may have a compacted topic that is gone by now
 	return true
 }
