@@ -259,7 +259,8 @@ func TestWrongConfigAffectsOnlyItself(t *testing.T) {
 				if to.alter(c.kind, c.resource, c.key.Name, c.value) == protocol.None {
 					allowed = synonyms(c.key)
 					for _, stored := range waiting { // the change may end its conflict
-						allowed = append(allowed, stored.Name)
+						key, _ := config.Lookup(config.ScopeBroker, stored.Name)
+						allowed = append(append(allowed, stored.Name), synonyms(key)...)
 					}
 				}
 				if c.key.Name == config.TargetReplicas || c.key.Name == config.TargetMinISR {

@@ -51,7 +51,7 @@ No flag takes the password itself, because other users of a machine can see comm
 					return err
 				}
 				if connected > 0 {
-					a.Notef("ottla: clients that are connected as this user: %d. They stay connected, but need the new password for their next login.", connected)
+					a.Notef("ottla: clients that are connected as this user: at least %d. They stay connected, but need the new password for their next login.", connected)
 				}
 				a.noteNoEffect(client.UserNotes(args[0])...)
 				result, text := map[string]string{"name": args[0]}, "set the password of "+args[0]

@@ -63,7 +63,7 @@ var conditions = [unaffected]struct {
 		"If the data is lost, see the plan of 'ottla cluster elect --unclean', then run 'ottla cluster elect --unclean --execute'"},
 	outOfSync:           {ReplicasOutOfSync, true, "too few replicas in sync", ""},
 	moving:              {ReplicasMoving, true, "new replicas from a move that are not in sync yet", "'ottla cluster reassign' shows the progress"},
-	onlyReplica:         {SingleReplica, false, "only one replica, so stopping a broker takes data offline, and losing a disk loses data", "with three brokers, run " + addReplicas},
+	onlyReplica:         {SingleReplica, false, "only one replica, so stopping a broker takes data offline, and losing a disk loses data", "with three brokers, run " + addReplicas + ", and then 'ottla topic config TOPIC --set min.insync.replicas=2'"},
 	noSpareReplica:      {NoSpareReplica, false, "no more replicas than min.insync.replicas, so writes fail while a broker is stopped", "add replicas, or lower min.insync.replicas"},
 	fewInternalReplicas: {FewInternalReplicas, false, "fewer than three replicas of the cluster's internal data", "run " + addReplicas},
 }

@@ -209,7 +209,7 @@ func TestUnknownVersionOfAPIVersions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newTest(t)
 		c := x.connect()
-		c.write(request(testVersions, 77, 3, []byte("\x00rest"))) // no tagged fields in the header
+		c.write(request(testVersions, 77, 3, []byte("rest"))) // the rest of its header is unknown
 		c.expect(3, "rest")
 	})
 }

@@ -27,7 +27,7 @@ func TestNewPasswordCountsTheClientsThatNeedIt(t *testing.T) {
 	}
 	write()
 	login := " -b " + n.Bootstrap + " -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=SCRAM-SHA-256 -X sasl.username=alice -X sasl.password=first"
-	if code, _, errs := call(t, cli.Streams{}, strings.Fields("user set alice --generate"+login)...); code != 0 || !strings.Contains(errs, "connected as this user: 1.") {
+	if code, _, errs := call(t, cli.Streams{}, strings.Fields("user set alice --generate"+login)...); code != 0 || !strings.Contains(errs, "connected as this user: at least 1.") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 	write()
