@@ -51,21 +51,26 @@ func (g *guarded) createTeams(t acl.ResourceType, op acl.Operation) {
 
 func TestTeamCannotTakeAllShareSessions(t *testing.T) {
 	t.Parallel()
-	withAuthorizer(t, func(t *testing.T, g *guarded) {
-		g.createTeams(acl.Group, acl.Read)
-		open := func(group string, member int) protocol.Code {
-			req := &kmsg.ShareFetchRequest{GroupID: &group, MemberID: new(fmt.Sprint("member", member)), MaxRecords: 1, BatchSize: 1}
-			defer synctest.Wait()
-			return protocol.Code(ask[*kmsg.ShareFetchResponse](g.admin, 1, req).ErrorCode)
-		}
-		n := 0
-		for n < 1000 && open("shop.g", n) == protocol.None {
-			n++
-		}
-		if shop, bank := open("shop.g", n), open("bank.g", 0); n != 200 || shop != protocol.ShareSessionLimitReached || bank != protocol.None {
-			t.Errorf("after %d sessions the shop gets %v and the bank %v", n, shop, bank)
-		}
-	}, "group.share.max.share.sessions=200")
+	for fits, set := range map[int][]string{
+		200:  {"group.share.max.share.sessions=200"},
+		2048: {"group.share.max.share.sessions=5000", "ottla.memory.max=67108864"}, // share_memory is full first
+	} {
+		withAuthorizer(t, func(t *testing.T, g *guarded) {
+			g.createTeams(acl.Group, acl.Read)
+			open := func(group string, member int) protocol.Code {
+				req := &kmsg.ShareFetchRequest{GroupID: &group, MemberID: new(fmt.Sprint("member", member)), MaxRecords: 1, BatchSize: 1}
+				defer synctest.Wait()
+				return protocol.Code(ask[*kmsg.ShareFetchResponse](g.admin, 1, req).ErrorCode)
+			}
+			n := 0
+			for n < 5000 && open("shop.g", n) == protocol.None {
+				n++
+			}
+			if shop, bank := open("shop.g", n), open("bank.g", 0); n != fits || shop != protocol.ShareSessionLimitReached || bank != protocol.None {
+				t.Errorf("after %d sessions the shop gets %v and the bank %v", n, shop, bank)
+			}
+		}, set...)
+	}
 }
 
 func TestTeamCannotTakeAllTransactionalIDs(t *testing.T) {

@@ -76,7 +76,11 @@ func (p *Plan) checkTopicEffect(t Topic, now resource, replicas int) {
 	}
 	wanted := highest([]string{t.Configs[minISR]})
 	if replicas == 0 && wanted > 1 {
-		replicas = highest(p.futureValues(t, now, defaultReplicas))
+		factors := p.futureValues(t, now, defaultReplicas) // one for each broker
+		replicas = highest(factors)
+		if replicas == 1 && len(factors) > 1 {
+			return // the brokers show 1 also if nobody has set it, and the topic then gets more
+		}
 	}
 	if replicas > 0 && wanted > replicas {
 		p.warnf("topic %s: %s=%d has no effect beyond its replication factor of %d", t.Name, minISR, wanted, replicas)
