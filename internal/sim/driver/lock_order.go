@@ -21,10 +21,10 @@ var lockOrder = []string{
 	"replica.Manager.applying replication.readAhead.sending storage.loadDir.limiting",
 	"storage.dir.movingPoints storage.producerLimit.trimming",
 	"storage.Log.reshaping",
-	"storage.Log.write storage.incompleteMark.mu",
+	"storage.Log.write",
 	"storage.Log.flushing",
 	"storage.journal.maintaining storage.dir.lowering",
-	"storage.Log.syncing storage.flusher.syncingJournaled storage.journal.mu storage.dir.writing storage.segment.sending",
+	"storage.Log.syncing storage.flusher.syncingJournaled storage.journal.mu storage.dir.writing storage.segment.sending storage.incompleteMark.mu",
 	"storage.bufferedFile.writing logfile.File.opening",
 	"storage.reserve.mu",
 
