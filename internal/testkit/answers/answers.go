@@ -55,7 +55,7 @@ var expected = map[kmsg.Key]string{
 	kmsg.ShareGroupHeartbeat:    heartbeat,
 	kmsg.StreamsGroupHeartbeat:  heartbeat + "STREAMS_INVALID_TOPOLOGY STREAMS_INVALID_TOPOLOGY_EPOCH STREAMS_TOPOLOGY_FENCED",
 	// ShareFetch also has the results of acknowledgements, which go to a callback of the application.
-	kmsg.ShareFetch: fetching + sharing + "INVALID_RECORD_STATE",
+	kmsg.ShareFetch: fetching + sharing + "INVALID_RECORD_STATE REQUEST_TIMED_OUT COORDINATOR_NOT_AVAILABLE",
 }
 
 // Expected tells whether clients expect a code from an API.
