@@ -60,8 +60,8 @@ func (c *told) wait(offset int64) {
 }
 
 // TestGroupCommit: while one flush is blocked, appends to the same log and to
-// others go on; the next round takes all of them along, one fdatasync for each
-// log; nothing is told before it is on disk.
+// others go on, and the others are flushed; one more fdatasync takes all appends to
+// the blocked log along; nothing is told before it is on disk.
 func TestGroupCommit(t *testing.T) {
 	o := newLogTest(t, func(o *Options) { o.manual = false })
 	other := must(o.m.Create(TopicPartition{Topic: "t", Partition: 1, TopicID: [16]byte{1}}, o.o.Default, [16]byte{}))(t)
@@ -88,12 +88,12 @@ func TestGroupCommit(t *testing.T) {
 	if s := must(o.Read(6, 7, 1<<20, true))(t); s.Len() == 0 {
 		t.Fatal("a reader waits for the flush")
 	}
+	second.wait(6)
 	syncs := o.fs.Count(vfs.OpSync)
 	close(g.open)
 	first.wait(7)
-	second.wait(6)
-	if n := o.fs.Count(vfs.OpSync) - syncs; n != 2 {
-		t.Fatalf("%d flushes for 10 appends to two logs", n)
+	if n := o.fs.Count(vfs.OpSync) - syncs; n != 1 {
+		t.Fatalf("%d flushes for 5 appends to a log", n)
 	}
 	o.close()
 }
