@@ -224,3 +224,8 @@ func TestOnlyTopicsWaitForAllBrokers(t *testing.T) {
 	r.expect(r.start(s, file), "!orders")
 	r.expect(r.export(), "orders")
 }
+
+func TestSeveralBrokersGiveEnoughReplicasByDefault(t *testing.T) {
+	r := newRig(t, 3, nil)
+	r.expect(r.plan("topics: [{name: a, configs: {min.insync.replicas: 2}}]").Warnings, "!no effect")
+}

@@ -149,3 +149,17 @@ func TestAYearOfAbandonedGroupsFits(t *testing.T) {
 		t.Errorf("a year takes %d MiB of %d", year>>20, limit>>20)
 	}
 }
+
+func TestStateAndDeliveriesOfABatchHaveARange(t *testing.T) {
+	for b, invalid := range map[inflight.Batch]bool{
+		{State: inflight.Available}:                 false,
+		{State: inflight.Archived, Deliveries: 5}:   false,
+		{State: inflight.Archived + 1}:              true,
+		{State: inflight.Available - 1}:             true,
+		{State: inflight.Available, Deliveries: -1}: true,
+	} {
+		if invalidBatch(b) != invalid {
+			t.Errorf("%+v is invalid: %t", b, !invalid)
+		}
+	}
+}
