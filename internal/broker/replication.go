@@ -30,7 +30,8 @@ func (n *Node) openReplicas() {
 	n.replicas = replica.NewManager(replica.Options{
 		NodeID: n.static.NodeID, Storage: n.storage, Durability: n.static.Ottla.Durability, TopicConfig: n.topicConfig, Pause: n.pauseDisputed,
 		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs, ChooseDir: n.dirOfMove, SetBack: n.setBack.Load,
-		Repairs: n.repairs, ComparesLogs: n.comparesLogs, Truncated: n.recordTruncation, CannotYield: n.cannotYield,
+		Repairs: n.repairs, ComparesLogs: n.comparesLogs, Truncated: n.recordTruncation,
+		DefaultMinISR: n.defaultMinISR, NoController: n.noController,
 		StoppedCleanly: func() bool { return n.previousEpoch > epochAfterLoss && !n.setBack.Load() },
 	})
 	n.replicas.Hold(n.static.HeldTopics)
@@ -39,11 +40,13 @@ func (n *Node) openReplicas() {
 	n.replication.Start(n.replicas)
 }
 
-// cannotYield is replica.Options.CannotYield. It leaves alone a topic whose min.insync.replicas somebody has
-// chosen, because that topic takes such writes in Apache Kafka.
-func (n *Node) cannotYield(topic string) bool {
+func (n *Node) defaultMinISR(topic string) bool {
 	origin, _ := n.controller.Image().Config(metadata.ResourceConfigOrigins, topic, "min.insync.replicas")
-	return origin == metadata.OriginSourceDefault && (n.transport.MajorityEnded() || int64(n.env.Elapsed()) >= n.sessionEnd.Load())
+	return origin == metadata.OriginSourceDefault
+}
+
+func (n *Node) noController() bool {
+	return int64(n.env.Elapsed()) >= n.sessionEnd.Load() || n.transport.MajorityEnded()
 }
 
 // comparesLogs is replica.Options.ComparesLogs.

@@ -192,6 +192,41 @@ func TestStopOfAllNodesOneByOne(t *testing.T) {
 	}
 }
 
+// The leader stops last, and is missing when the others start again. They elect a follower that has stopped earlier.
+func TestStopOfAllNodesUnderAProducer(t *testing.T) {
+	t.Parallel()
+	t.Run("the follower's stop ends the quorum", func(t *testing.T) {
+		inCluster(t, func(t *testing.T, c *cluster) {
+			r := &replicaSet{cluster: c}
+			r.place("t", 1, 2, 3)
+			r.stop(3)
+			p := r.slowFollowers()
+			r.stop(2)
+			r.letPass(time.Second)
+			r.stop(1)
+			r.start(2, 3)
+			r.wantKept(p, 2)
+		})
+	})
+	t.Run("the quorum has ended before", func(t *testing.T) {
+		inCluster(t, func(t *testing.T, c *cluster) {
+			r := &replicaSet{cluster: c}
+			c.own[4] = []string{"process.roles=broker", "listeners=PLAINTEXT://:9092", "controller.listener.names=CONTROLLER"}
+			r.start(4)
+			r.place("t", 1, 4, 2)
+			r.stop(2)
+			r.stop(3)
+			r.letPass(time.Second)
+			p := r.slowFollowers()
+			r.stop(4)
+			r.letPass(time.Minute) // the producer's request times out
+			r.stop(1)
+			r.start(2, 3, 4)
+			r.wantKept(p, 4)
+		})
+	})
+}
+
 func TestLossOfAcks1InACrashIsAnEvent(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]func(*replicaSet){

@@ -161,6 +161,9 @@ func heartbeatResponse(req *kmsg.BrokerHeartbeatRequest, state brokerState, regi
 //	unfenced             wants to be fenced: is fenced
 //	                     wants to stop: first gives up any leaderships
 //	controlled shutdown  leads nothing, and all active brokers know it: may stop
+//
+// Unlike in Kafka, a broker that would stay eligible outside an ISR also passes the controlled shutdown. So it
+// goes on fetching until its leaders know, and have stopped acknowledging acks=1.
 func nextState(v *view, b *metadata.Broker, req *kmsg.BrokerHeartbeatRequest, p pulse) brokerState {
 	switch {
 	case !b.Fenced && b.InControlledShutdown:
@@ -178,7 +181,7 @@ func nextState(v *view, b *metadata.Broker, req *kmsg.BrokerHeartbeatRequest, p 
 		return shutdownNow
 	case req.WantFence:
 		return fenced
-	case req.WantShutdown && leads(v, b.ID):
+	case req.WantShutdown && (leads(v, b.ID) || staysEligible(v, b.ID)):
 		return controlledShutdown
 	case req.WantShutdown:
 		return shutdownNow
@@ -242,6 +245,13 @@ func directoriesOffline(v *view, broker int32, offline []metadata.UUID) []metada
 func leaderless(p *metadata.Partition) bool { return p.Leader == metadata.NoLeader }
 
 func leads(v *view, broker int32) bool { return v.img.ReplicasOn(broker).Leaders > 0 }
+
+func staysEligible(v *view, broker int32) bool {
+	return slices.ContainsFunc(leaderChanges(v, broker, metadata.NoLeader, inISR(broker)), func(record metadata.Message) bool {
+		change, ok := record.(*metadata.PartitionChangeRecord)
+		return ok && slices.Contains(change.EligibleLeaderReplicas, broker)
+	})
+}
 
 func sameIDs(a, b []metadata.UUID) bool {
 	if a == nil || len(a) != len(b) {

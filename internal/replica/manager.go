@@ -55,9 +55,10 @@ type Options struct {
 	StoppedCleanly func() bool
 	// Repairs is told of each damaged file that a replica has got over, and of the records that it has kept.
 	Repairs *repairs.Log
-	// CannotYield tells whether a topic must refuse acks=1 below min.insync.replicas, because no controller
-	// would learn of Ahead. It must not wait, and may be nil.
-	CannotYield func(topic string) bool
+	// DefaultMinISR tells whether nobody has chosen the min.insync.replicas of a topic, and NoController whether
+	// the ISR cannot be changed now. They must not wait. Either both are nil, or neither is.
+	DefaultMinISR func(topic string) bool
+	NoController  func() bool
 	// Truncated is told of removed records that may have been acknowledged with acks=1. It may be nil.
 	Truncated func(facts.Offsets)
 	// Replicator talks to the other nodes; nil: there are none.

@@ -18,8 +18,10 @@ import (
 //  2. It holds its next proposal back, or its stop, until the ISR has all that it has promised.
 //  3. If a follower takes too long, it proposes the ISR without that follower, which then is not elected.
 //
-// Below min.insync.replicas, a follower outside the ISR may be elected too. A leader that stops therefore
-// names those partitions to the controller (Ahead), and they wait for its return.
+// A follower that has stopped may be elected too, if this leader is missing when it returns: from the ELR,
+// or from an ISR that no controller could change. With the default min.insync.replicas the leader makes no
+// promise then (mayBePassedOver). Otherwise it names those partitions to the controller when it stops
+// (Ahead), and they wait for its return.
 //
 // A leader yields when its broker stops, when the controller has given notice, and when its own proposal
 // may end its leadership.
@@ -40,15 +42,21 @@ const (
 func (p *Partition) Promise(a storage.Appended) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.role.is(leading) || a.LeaderEpoch < p.state.ledSince || p.yields() && len(p.followers) > 0 {
+	if !p.role.is(leading) || a.LeaderEpoch < p.state.ledSince || len(p.followers) > 0 && (p.yields() || p.mayBePassedOver()) {
 		return false
 	}
 	p.promised = max(p.promised, a.LastOffset+1)
 	return true
 }
 
-// yields is called with mu held, like the next five methods.
+// yields is called with mu held, like the next seven methods.
 func (p *Partition) yields() bool { return p.yielding > 0 || p.options.stopping.Load() }
+
+// mayBePassedOver tells whether a follower that has stopped may lead next, although this leader does not crash.
+func (p *Partition) mayBePassedOver() bool {
+	o := p.options
+	return o.DefaultMinISR != nil && (len(p.state.source.ELR) > 0 || o.NoController()) && o.DefaultMinISR(p.tp.Topic)
+}
 
 // mustGo tells whether the next change of the ISR may be followed by another leader.
 func (p *Partition) mustGo() bool {
@@ -61,10 +69,14 @@ func (p *Partition) yield() {
 	p.activate()
 }
 
+func (p *Partition) lacksPromised(r *followerState) bool {
+	return max(r.offset, p.hw.Load()) < p.promised
+}
+
 // lacking returns the followers that may be elected, although they lack a promised record.
 func (p *Partition) lacking() (ids []int32) {
 	for i := range p.followers {
-		if r := &p.followers[i]; (r.inSync || r.proposed) && max(r.offset, p.hw.Load()) < p.promised {
+		if r := &p.followers[i]; (r.inSync || r.proposed) && p.lacksPromised(r) {
 			ids = append(ids, r.id)
 		}
 	}
@@ -119,7 +131,7 @@ func (m *Manager) Ahead(limit int) (ends []protocol.LogEnd) {
 	for p := range m.All() {
 		p.mu.Lock()
 		lacks := func(r followerState) bool {
-			return (r.inSync || slices.Contains(p.state.source.ELR, r.id)) && max(r.offset, p.hw.Load()) < p.promised
+			return (r.inSync || slices.Contains(p.state.source.ELR, r.id)) && p.lacksPromised(&r)
 		}
 		if p.role.is(leading) && len(ends) < limit && slices.ContainsFunc(p.followers, lacks) {
 			ends = append(ends, protocol.LogEnd{TopicID: p.tp.TopicID, Partition: p.tp.Partition, LeaderEpoch: p.state.leaderEpoch, Offset: p.promised})
@@ -140,10 +152,4 @@ func (f *Follower) breakPromises(suspect int64) {
 	if end < promised && p.options.Truncated != nil {
 		p.options.Truncated(facts.Offsets{Topic: p.tp.Topic, Partition: p.tp.Partition, From: promised, To: end})
 	}
-}
-
-// mayBePassedOver tells whether a follower outside the ISR may lead next, although this leader does not crash.
-// That happens if all nodes are stopped one by one, and started in another order. Called with mu held.
-func (p *Partition) mayBePassedOver() bool {
-	return len(p.state.source.ELR) > 0 && p.options.CannotYield != nil && p.options.CannotYield(p.tp.Topic)
 }
