@@ -252,6 +252,10 @@ bench-cloud: ## compare with Apache Kafka on modelled cloud volumes (as root on 
 	scripts/peers.sh cloud
 	cd bench && $(GO) run . -cloud $(BENCH)
 
+.PHONY: bench-cost
+bench-cost: peers ## count the calls for one record (with perf), and compare CPU with Kafka's in short turns; another build too: BENCH='-before PROGRAM'
+	cd bench && $(GO) run . -cost $(BENCH)
+
 .PHONY: bench-ceiling
 bench-ceiling: ## show at which rate each stage of a node with 32 cores is full (on Linux, 2 minutes)
 	cd bench && $(GO) run . -ceiling $(BENCH)

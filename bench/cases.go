@@ -31,6 +31,10 @@ type testCase struct {
 	prepare [][]string
 	// load is the measured load. beside, if set, runs concurrently with it.
 	load, beside []string
+	// leadIn, if set, runs just before each load.
+	leadIn []string
+	// counted has perf count the calls of the brokers.
+	counted bool
 	// cold drops the data from the page cache before each load.
 	cold bool
 	// base, if set, runs on brokers of its own after each load. Metrics compare the two.

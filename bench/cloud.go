@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -77,18 +76,6 @@ func (o *cloudOptions) check() error {
 		return errors.New("-fs must be xfs or ext4")
 	}
 	return nil
-}
-
-// applyDefaults sets the flags that the command line has left out.
-func (o *cloudOptions) applyDefaults(f *flag.FlagSet) (err error) {
-	given := map[string]bool{}
-	f.Visit(func(set *flag.Flag) { given[set.Name] = true })
-	for name, value := range cloudDefaults {
-		if o.on && !given[name] {
-			err = cmp.Or(err, f.Set(name, value))
-		}
-	}
-	return err
 }
 
 // cloudRun measures one side after the other, so that no JVM has to wait beside another broker.

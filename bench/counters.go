@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"ottla/interop/target"
 )
@@ -109,4 +110,14 @@ func machineTicks() (idle, all float64) {
 	var user, nice, system, waiting, interrupts, soft, stolen float64
 	_, _ = fmt.Sscan(strings.TrimPrefix(string(text), "cpu"), &user, &nice, &system, &idle, &waiting, &interrupts, &soft, &stolen)
 	return idle + waiting, user + nice + system + idle + waiting + interrupts + soft + stolen
+}
+
+// busySeconds returns the CPU time of the machine since a call of machineTicks. It subtracts the idle
+// time, because the kernel measures that, while it only samples the other kinds.
+func busySeconds(began time.Time, idleBefore float64) float64 {
+	const ticksPerSecond = 100
+	idle, _ := machineTicks()
+	stat, _ := os.ReadFile("/proc/stat") // without it the result is 0
+	cores := strings.Count(string(stat), "\ncpu")
+	return float64(cores)*time.Since(began).Seconds() - (idle-idleBefore)/ticksPerSecond
 }

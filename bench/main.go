@@ -8,7 +8,8 @@
 //
 // CPU is that of the broker's processes during a load. It includes neither the JVM's
 // compilers nor the kernel's threads. So a side that does not flush never pays for
-// writing its pages to the disk, which happens between the loads.
+// writing its pages to the disk, which happens between the loads. `make bench-cost` also has the
+// CPU of the whole machine (cost.go).
 //
 // Start reading at defaults.go and cases.go (the cases), then run.go (how they run),
 // side.go (the brokers), floor.go (the minimum work of a broker),
@@ -22,6 +23,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/signal"
 	"regexp"
@@ -46,6 +48,7 @@ type options struct {
 	cluster  bool
 	tier     bool
 	ceiling  bool
+	cost     bool
 	cloud    cloudOptions
 
 	outages, kafkaOutages int
@@ -111,6 +114,7 @@ func parseFlags(args []string) (*options, error) {
 	f.StringVar(&o.format, "format", "text", "text (a table), markdown or json")
 	f.StringVar(&sides, "sides", "kafka,ottla,floor,ottla-page-cache,floor-page-cache", "what is measured; without kafka there are no ratios")
 	f.BoolVar(&o.cluster, "cluster", false, "run the cases of three nodes instead of those of one")
+	f.BoolVar(&o.cost, "cost", false, "count the calls for a record, and compare CPU in short shuffled turns instead; the defaults are then\n-rounds 8 -duration 2s -sides ottla,ottla-again,kafka")
 	f.BoolVar(&o.tier, "tier", false, "run the cases of tiered storage instead")
 	f.BoolVar(&o.ceiling, "ceiling", false, "calculate what limits a node with 32 cores instead; takes -rounds, -duration, -ottla, -set and -profile")
 	f.IntVar(&o.outages, "outages", 30, "with -cluster: how often a round takes a node of Ottla away")
@@ -120,10 +124,10 @@ func parseFlags(args []string) (*options, error) {
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(o.cloud.applyDefaults(f), o.cloud.check()); err != nil {
+	if err := cmp.Or(o.applyDefaults(f), o.cloud.check()); err != nil {
 		return nil, err
 	}
-	known := f.Lookup("sides").DefValue
+	known := f.Lookup("sides").DefValue + "," + string(ottlaAgain)
 	if o.cloud.on {
 		known = cloudDefaults["sides"] + "," + string(ottlaCached)
 	}
@@ -142,6 +146,21 @@ func parseFlags(args []string) (*options, error) {
 		err = errors.New("-rounds and -duration must be above 0, and no arguments are allowed")
 	}
 	return o, err
+}
+
+// applyDefaults sets the flags that were not given, and have another default with -cloud or -cost.
+func (o *options) applyDefaults(f *flag.FlagSet) (err error) {
+	var defaults map[string]string
+	if o.cloud.on {
+		defaults = maps.Clone(cloudDefaults)
+	} else if o.cost {
+		defaults = maps.Clone(costDefaults)
+	}
+	f.Visit(func(given *flag.Flag) { delete(defaults, given.Name) })
+	for name, value := range defaults {
+		err = cmp.Or(err, f.Set(name, value))
+	}
+	return err
 }
 
 // runAll runs the selected cases and prints their results. Failed cases are
@@ -165,6 +184,8 @@ func runCases(ctx context.Context, o *options) (results []*result, failed error)
 		list = clusterCases
 	} else if o.tier {
 		list = tierCases
+	} else if o.cost {
+		list = costCases
 	}
 	for _, c := range list(o.duration) {
 		if !o.match.MatchString(c.name) {

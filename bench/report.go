@@ -13,6 +13,7 @@ import (
 var titles = map[kind]string{
 	kafka: "Kafka", kafkaFlush: "Kafka, flushing",
 	ottla: "Ottla", floor: "floor", ottlaCached: "Ottla, page cache", floorCached: "floor, page cache", ottlaBefore: "Ottla before",
+	ottlaAgain: "Ottla again",
 }
 
 // report prints the results.
@@ -87,7 +88,7 @@ func figureFields() []field {
 	}
 	return []field{
 		metricField, of(kafka), of(kafkaFlush), of(ottla), {"Ottla is (range of rounds)", (*row).againstKafka}, of(floor), of(ottlaCached), of(floorCached),
-		of(ottlaBefore), {"change", (*row).change},
+		of(ottlaBefore), {"change", (*row).change}, {"noise", (*row).noise},
 	}
 }
 
@@ -120,6 +121,13 @@ func (x *row) againstKafka() string {
 func (x *row) change() string {
 	if r := x.ratio(ottla, ottlaBefore); r.Median > 0 {
 		return r.times("before")
+	}
+	return ""
+}
+
+func (x *row) noise() string {
+	if r := x.ratio(ottlaAgain, ottla); r.Median > 0 {
+		return r.times("itself")
 	}
 	return ""
 }

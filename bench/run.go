@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -58,7 +59,7 @@ func (c *testCase) settings(k kind) []string {
 	switch k {
 	case kafka:
 		return append(slices.Clone(c.set), c.setKafka...)
-	case ottla, ottlaBefore:
+	case ottla, ottlaBefore, ottlaAgain:
 		return append(slices.Clone(c.set), c.setOttla...)
 	case ottlaCached:
 		return append(c.settings(ottla), pageCache...)
@@ -98,11 +99,15 @@ func runLoads(ctx context.Context, s *scope, c *testCase, o *options, r *result)
 	}
 }
 
-// runRounds runs the load on each side in turn. Each round begins with another side.
+// runRounds runs the load on each side in turn. Each round begins with another side, or has a random order.
 func runRounds(ctx context.Context, sides []*side, c *testCase, o *options, r *result) error {
 	for round := range o.rounds {
-		for turn := range sides {
-			x := sides[(round+turn)%len(sides)]
+		first := round % max(1, len(sides))
+		order := slices.Concat(sides[first:], sides[:first])
+		if o.cost {
+			rand.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
+		}
+		for _, x := range order {
 			taken, err := takeTurn(ctx, x, sides, c, &o.shared)
 			if err != nil {
 				return err
@@ -123,9 +128,15 @@ func takeTurn(ctx context.Context, x *side, sides []*side, c *testCase, shared *
 		defer func() { err = cmp.Or(err, shared.signal("-CONT")) }()
 	}
 	awaitIdle(sides)
+	if c.leadIn != nil {
+		if _, err := x.load(ctx, c.leadIn); err != nil {
+			return taken, err
+		}
+	}
 	began, before := time.Now(), besides(x, sides)
 	taken, err = measure(ctx, x, c)
 	taken.others = (besides(x, sides) - before) / time.Since(began).Seconds()
+	taken.machine -= taken.others * taken.Seconds
 	return taken, err
 }
 
@@ -198,7 +209,11 @@ func measure(ctx context.Context, x *side, c *testCase) (sample, error) {
 	if c.beside != nil {
 		beside.Go(func() { _, failed = x.load(ctx, c.beside) })
 	}
-	taken, err := x.load(ctx, c.load)
+	load := x.load
+	if c.counted {
+		load = x.countedLoad
+	}
+	taken, err := load(ctx, c.load)
 	beside.Wait()
 	if err = cmp.Or(err, failed); err != nil || c.base == nil {
 		return taken, err

@@ -30,8 +30,11 @@ var sharedSettings = []string{
 // sharesKafka reports whether a case runs on the sharedKafka.
 func (c *testCase) sharesKafka() bool { return c.defaults && c.own == nil }
 
-// get returns Kafka for a case with that topic. The leading cases differ in no setting but TLS.
+// get returns Kafka for a case with that topic. The leading cases differ in no setting but TLS and the nodes.
 func (k *sharedKafka) get(ctx context.Context, how setup, topic string) (_ *side, err error) {
+	if k.side != nil && len(k.side.dirs) != how.nodes {
+		k.stop()
+	}
 	if k.side == nil {
 		how.tls = true
 		k.side, err = how.start(&k.scope)

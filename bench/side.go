@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"time"
 
 	"ottla/interop/target"
 )
@@ -28,6 +29,8 @@ const (
 	floorCached kind = "floor-page-cache"
 	// kafkaFlush is Kafka with a flush for each write. Only a cloudCase has it.
 	kafkaFlush kind = "kafka-flush"
+	// ottlaAgain is Ottla once more. Its difference to the first is the noise.
+	ottlaAgain kind = "ottla-again"
 	// ottlaBefore is the program of -before.
 	ottlaBefore kind = "ottla-before"
 )
@@ -40,15 +43,16 @@ func (k kind) program() kind {
 
 // side is one broker under measurement.
 type side struct {
-	kind   kind
-	binary string // also the load generator
-	addr   string
-	dirs   []string // of all nodes
-	pid    int
-	broker *target.Broker // nil for the floor
-	client []string       // further arguments of each load
-	nodes  target.Cluster // instead of broker and pid
-	base   *side          // runs testCase.base
+	kind    kind
+	binary  string // also the load generator
+	addr    string
+	dirs    []string // of all nodes
+	pid     int
+	broker  *target.Broker // nil for the floor
+	client  []string       // further arguments of each load
+	wrapper []string       // the command that runs each load, with its arguments
+	nodes   target.Cluster // instead of broker and pid
+	base    *side          // runs testCase.base
 
 	tlsAddr, ca string // for withTLS
 }
@@ -57,11 +61,14 @@ type side struct {
 type sample struct {
 	loaded
 	counters
-	cpu    float64 // of the broker, in seconds, without compiling
-	others float64 // cores that the other sides took meanwhile
-	peakMB float64 // resident, 10⁶ bytes
-	base   *sample // of testCase.base in the same round
-	cloud  cloudSample
+	cpu float64 // of the broker, in seconds, without compiling
+	// machine is the CPU of all but the load generator and the other sides, in seconds.
+	machine float64
+	perf    string  // see countedLoad
+	others  float64 // cores that the other sides took meanwhile
+	peakMB  float64 // resident, 10⁶ bytes
+	base    *sample // of testCase.base in the same round
+	cloud   cloudSample
 }
 
 // loaded is what `ottla bench` reports.
@@ -88,20 +95,23 @@ func (x *side) load(ctx context.Context, args []string) (sample, error) {
 		return sample{}, err
 	}
 	counted := x.counters()
-	cmd := exec.CommandContext(ctx, x.binary, slices.Concat([]string{"bench"}, args, x.client)...)
+	command := slices.Concat(x.wrapper, []string{x.binary, "bench"}, args, x.client)
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Args = append(cmd.Args, "-q", "--format", "json", "-b", x.addr, "--timeout", "2m") // time to create 10,000 partitions
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
+	began := time.Now()
+	idle, _ := machineTicks()
 	if err := cmd.Run(); err != nil {
 		return sample{}, fmt.Errorf("%s: ottla bench %s: %w: %s", x.kind, strings.Join(args, " "), err, errs.String())
 	}
-	var s sample
+	s := sample{machine: busySeconds(began, idle) - (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()}
 	if err := json.Unmarshal(out.Bytes(), &s.loaded); err != nil {
 		return s, err
 	}
 	s.cpu, s.peakMB, err = x.usage()
 	s.counters = x.counters().since(counted)
-	s.cpu -= before + s.compiling
+	s.cpu, s.machine = s.cpu-before-s.compiling, s.machine-s.compiling
 	return s, err
 }
 
