@@ -28,9 +28,8 @@ var ottlaKeys = []Key{
 			"0: none; Kafka then finds all records even after a power loss.",
 		between(0, MaxJournalBytes), used),
 	key("ottla.write.buffer.bytes", Long, "134217728",
-		"Bytes of memory in which small appends wait before they are written to their segments, while many partitions are busy. "+
-			"The journal makes them durable meanwhile. Unless this key is set, it takes at most an eighth of ottla.memory.max. "+
-			"0: none; Kafka then finds all records even after kill -9.",
+		"Bytes of memory in which small appends wait before they are written to their segments. "+
+			"The journal makes them durable meanwhile. Unless this key is set, it takes at most an eighth of ottla.memory.max. 0: none.",
 		atLeast(0), used),
 	key("ottla.open.files.max", Int, "0",
 		"Maximum number of open segment and index files. Beyond it appends wait until files are flushed and "+

@@ -10,8 +10,9 @@ import (
 	"ottla/internal/xsync"
 )
 
-// buffer keeps the small appends of a busy dir in memory. Otherwise the kernel holds a dirty file for
-// each log, and writes them all every 30 seconds. The journal's next write then waits behind them.
+// buffer keeps the small appends of a busy dir in memory. So a record needs no call for its segment, neither
+// to write nor to read it. Also, the kernel would hold a dirty file for each log, and write them all every
+// 30 seconds. The journal's next write would wait behind them.
 //
 //  1. An append waits here only if nobody is answered before its flush. The flusher copies it from here
 //     to the journal, and readers find it here too (bufferedFile). So kill -9 loses no acknowledged
@@ -21,7 +22,7 @@ import (
 //  3. When the buffer gets full before that, the logs with the most waiting bytes are synced early. An
 //     append that finds no room goes to its segment.
 //
-// The buffer is on only while many logs use the journal, and while the reserve has grown by the size of
+// The buffer is on only while the journal is in use, and while the reserve has grown by the size of
 // the buffer, so that the waiting bytes fit on a full disk.
 //
 // Rejected: reading the waiting bytes from the journal's file. That file bypasses the page cache, and
@@ -44,11 +45,6 @@ type buffer struct {
 const (
 	// bufferInterval is the time between two decisions whether the buffer is on.
 	bufferInterval = time.Second
-	// bufferLogs is the number of logs in the journal at which the buffer turns on. With fewer dirty
-	// files, the kernel's write-back takes only a moment.
-	bufferLogs = 128
-	// bufferBytesPerLog lowers that number for a small buffer, to one log for each so many bytes.
-	bufferBytesPerLog = 1 << 20
 	// The largest logs are synced early once more than startEighths eighths of the buffer are used.
 	// That frees only the excess and 1/freedParts of the buffer, so there is never much to write at
 	// once.
@@ -127,7 +123,7 @@ func (b *buffer) adapt() {
 	switch on := b.on.Load(); {
 	case on && (!usable || d.reserve.gone.Load()):
 		b.turnOff()
-	case !on && usable && d.journal.listed.Load() >= min(bufferLogs, b.maxPages*pageBytes/bufferBytesPerLog):
+	case !on && usable:
 		b.turnOn()
 	}
 }

@@ -208,17 +208,17 @@ func TestKafkaRefusesTheFolderAfterAPowerLossWithAJournal(t *testing.T) {
 	}
 }
 
-func TestBufferStaysOff(t *testing.T) {
-	for name, change := range map[string]func(*Options){
-		"with few logs":     withBuffer(1024),
-		"without a reserve": func(o *Options) { withBuffer(16)(o); o.ReserveBytes = 0 },
+func TestBufferNeedsOnlyOneLogAndAReserve(t *testing.T) {
+	for want, change := range map[bool]func(*Options){
+		true:  withBuffer(1024),
+		false: func(o *Options) { withBuffer(16)(o); o.ReserveBytes = 0 },
 	} {
-		r := newJournalRig(t, 3, change)
+		r := newJournalRig(t, 1, change)
 		r.round("a")
 		b := r.m.dirs[0].buffer
 		b.maintain()
-		if b.on.Load() {
-			t.Errorf("it is on %s", name)
+		if b.on.Load() != want {
+			t.Errorf("it is on: %t", !want)
 		}
 	}
 }

@@ -68,10 +68,11 @@ func (d *dir) syncGroup(logs []*Log, together bool, r iosched.Request) {
 // this is worthwhile only if there are many logs, or if one commit of the file system writes as much as
 // a group. The caller holds mu.
 func (j *journal) sharesCommits() bool {
-	if b := j.dir.buffer; b != nil && b.on.Load() {
+	const manyBuffered = 128
+	logs := max(len(j.logs), j.latest.logs) // the list shrinks during a checkpoint, which should not change its method
+	if b := j.dir.buffer; b != nil && b.on.Load() && logs >= manyBuffered {
 		return true
 	}
-	logs := max(len(j.logs), j.latest.logs) // the list shrinks during a checkpoint, which should not change its method
 	return j.costlyCommits.Load() && logs*logfile.JournalBlock >= flushWidth*maxEntryBytes
 }
 
