@@ -24,7 +24,9 @@ type followerFetch struct {
 	// waitingReply is reply for a request that waits beside the follower's reports.
 	waitingReply Reply
 
-	version  int16
+	version int16
+	// more is true if the last response has announced another one.
+	more     bool
 	response protocol.FetchResponse
 	regions  []Region
 	places   []int // reused
@@ -39,7 +41,7 @@ func (h *Handler) fetchForFollower(ctx context.Context, r *Request, req *protoco
 	if f == nil {
 		f = &followerFetch{session: h.Followers.NewSession(), metrics: h.Followers.Metrics}
 		f.reply = Reply{Encode: f.encode, Release: f.release}
-		f.waitingReply = Reply{Encode: f.encode, Release: f.release, Wait: func() { f.session.Wait(ctx) }}
+		f.waitingReply = Reply{Encode: f.encode, Release: f.release, Wait: func() { f.session.Wait(ctx) }, Again: f.again}
 		r.Session.follower = f
 		context.AfterFunc(ctx, f.session.Close)
 	}
@@ -64,6 +66,13 @@ func (*Handler) flushReport(_ context.Context, r *Request) (Reply, error) {
 	return Reply{None: true}, protocol.ReadFlushReport(r.Body, r.Session.follower.session.Report)
 }
 
+func (f *followerFetch) again() bool {
+	if f.more {
+		f.session.Resume()
+	}
+	return f.more
+}
+
 func (f *followerFetch) release() {
 	clear(f.regions)
 	f.regions = f.regions[:0]
@@ -76,7 +85,8 @@ func (f *followerFetch) release() {
 
 // encode makes the response of the partitions that have news.
 func (f *followerFetch) encode(dst []byte) (Payload, error) {
-	f.response.SessionID = f.session.ID()
+	f.more = f.session.Push()
+	f.response.SessionID, f.response.More = f.session.ID(), f.more
 	var topic *protocol.FetchResponseTopic
 	bytes := 0
 	for _, p := range f.session.Visited() {

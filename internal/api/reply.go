@@ -24,6 +24,9 @@ type Reply struct {
 	// it once, in another goroutine, and handles the requests of Pipelined APIs meanwhile. It must return
 	// when the handler's context is done.
 	Wait func()
+	// Again may be set beside Wait, and is called after Release. If it returns true, the server uses the reply
+	// once more, from Wait on, for a further response to the same request.
+	Again func() bool
 	// Encode appends the response body to dst. It runs after Done, in any goroutine, when
 	// the request's Body is no longer valid. An error closes the connection after the
 	// earlier replies are sent. Encode is nil if None is set and nothing can fail.

@@ -36,6 +36,8 @@ type Body struct {
 	// unread is a part of buffer. missing is the number of bytes that are not received yet.
 	buffer, unread []byte
 	missing        int
+	// next has what has arrived of later responses to the same request. It is a part of buffer too.
+	next []byte
 }
 
 var errNoResponse = errors.New("the answer is no Kafka response to this request; check the listener's port and security protocol")
@@ -47,16 +49,27 @@ func (b *Body) begin(ctx context.Context, api API) error {
 		b.buffer = make([]byte, firstBuffer)
 	}
 	b.ctx, b.key, b.unread, b.missing = ctx, api.Key, nil, 0
-	// Nothing can follow the response, because there is one request at a time.
-	n, err := b.conn.readAtLeast(b.buffer[:min(len(b.buffer), window)], prefix)
-	if err != nil {
-		return b.fail(err)
+	there := b.next
+	if len(there) < prefix {
+		have := copy(b.buffer, there)
+		n, err := b.conn.readAtLeast(b.buffer[have:min(len(b.buffer), window)], prefix-have)
+		if err != nil {
+			return b.fail(err)
+		}
+		there = b.buffer[:have+n]
 	}
-	size := binary.BigEndian.Uint32(b.buffer)
-	if size > maxResponse || int(size) < n-4 || int32(binary.BigEndian.Uint32(b.buffer[4:])) != b.conn.correlation {
+	size := binary.BigEndian.Uint32(there)
+	if size < 4 || size > maxResponse || int32(binary.BigEndian.Uint32(there[4:])) != b.conn.correlation {
 		return b.fail(errNoResponse)
 	}
-	b.unread, b.missing = b.buffer[prefix:n], 4+int(size)-n
+	end := min(4+int(size), len(there))
+	b.unread, b.missing, b.next = there[prefix:end], 4+int(size)-end, nil
+	if end < len(there) {
+		if !api.Repeats {
+			return b.fail(errNoResponse)
+		}
+		b.next = there[end:]
+	}
 	if !api.Flexible || api.Key == kmsg.ApiVersions.Int16() { // KIP-511
 		return nil
 	}

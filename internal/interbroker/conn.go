@@ -55,6 +55,8 @@ type API struct {
 	Key, Version int16
 	// Flexible means that the headers have tagged fields (KIP-482).
 	Flexible bool
+	// Repeats means that a request may get several responses. Each call of Response begins the next.
+	Repeats bool
 }
 
 // Open dials a node and asks for its API versions.
@@ -168,7 +170,7 @@ func (c *Conn) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, er
 		}
 		req.SetVersion(version)
 	}
-	body, err := c.RoundTrip(ctx, API{req.Key(), req.GetVersion(), req.IsFlexible()}, req.AppendTo)
+	body, err := c.RoundTrip(ctx, API{Key: req.Key(), Version: req.GetVersion(), Flexible: req.IsFlexible()}, req.AppendTo)
 	if err != nil {
 		return nil, err
 	}

@@ -33,11 +33,18 @@ func AppendFetchRequest(dst []byte, r *FetchRequest) []byte {
 		w.tags(0)
 	}
 	w.string(r.Rack)
-	w.tags(1)
+	tags := 1
+	if r.Push {
+		tags++
+	}
+	w.tags(tags)
 	w.tag(1, 4+8+1)
 	w.int32(r.ReplicaID)
 	w.int64(r.ReplicaEpoch)
 	w.tags(0)
+	if r.Push {
+		w.tag(PushTag, 0)
+	}
 	return w.dst
 }
 
@@ -137,6 +144,7 @@ type FetchReader struct {
 	// Whether the tagged fields of the topic and of the partition are still to come.
 	inTopic, inPartition bool
 	part                 FetchedPartition
+	more                 bool
 }
 
 var errFetchResponse = fmt.Errorf("%w: body of a response to Fetch", ErrMalformed)
@@ -173,6 +181,9 @@ func (f *FetchReader) Next() *FetchedPartition {
 // Err returns the error of the Stream, or one that wraps ErrMalformed. Parts before
 // the error are valid.
 func (f *FetchReader) Err() error { return f.err }
+
+// More tells whether the response has PushTag. That is known once Next has returned nil.
+func (f *FetchReader) More() bool { return f.more }
 
 // nextPartition reads up to the records of the next partition, if there is one.
 func (f *FetchReader) nextPartition() bool {
@@ -254,6 +265,7 @@ func (f *FetchReader) readTags() EpochEndOffset {
 		if number == 0 && f.inPartition {
 			diverging, length = EpochEndOffset{r.int32(), r.int64()}, length-4-8
 		}
+		f.more = f.more || number == PushTag
 		f.consume(&r, size)
 		f.skip(length)
 	}

@@ -27,6 +27,8 @@ type FetchRequest struct {
 	Rack string
 	// ClusterID is sent by replicas of the metadata log. Otherwise it is nil.
 	ClusterID *string
+	// Push is true if the request has PushTag.
+	Push bool
 }
 
 // FetchTopic is a topic of a FetchRequest: by Name up to version 12, by ID from
@@ -130,6 +132,8 @@ func (p *fetchParser) request(into *FetchRequest) {
 			}
 			r.noTags()
 			p.bad = r.bad
+		case PushTag:
+			into.Push = true
 		}
 		if p.bad {
 			return // the declared count may be in the billions

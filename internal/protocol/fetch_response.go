@@ -12,6 +12,8 @@ type FetchResponse struct {
 	// NodeEndpoints name the leaders that CurrentLeader fields point at
 	// (KIP-951, from version 16); usually empty.
 	NodeEndpoints []NodeEndpoint
+	// More adds PushTag. Such a response has no NodeEndpoints.
+	More bool
 }
 
 // FetchResponseTopic answers one topic: by Name up to version 12, by ID from 13
@@ -90,7 +92,12 @@ func AppendFetchResponse(dst []byte, version int16, r *FetchResponse, slots []in
 		}
 		w.tags(0)
 	}
-	w.nodeEndpoints(version >= 16, r.NodeEndpoints)
+	if r.More {
+		w.tags(1)
+		w.tag(PushTag, 0)
+	} else {
+		w.nodeEndpoints(version >= 16, r.NodeEndpoints)
+	}
 	return w.dst, slots
 }
 

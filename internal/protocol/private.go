@@ -111,6 +111,10 @@ const WriterTag = 10_090
 // FetchPartition.ReadOffset as an int64.
 const ReadAheadTag = 10_091
 
+// PushTag is a tagged field of Fetch, without a value. In the request of a follower that reads ahead, it allows
+// several responses. They have the same correlation id, and all but the last have the tag.
+const PushTag = 10_097
+
 // ImageTag is a tagged field of Metadata. A request has it empty. The response then has the offset of the
 // broker's metadata as JSON, unless that metadata may be outdated.
 const ImageTag = 10_093

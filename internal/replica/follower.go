@@ -43,7 +43,7 @@ func (p *Partition) follow() {
 }
 
 // InSync tells whether this replica is in the ISR.
-func (f *Follower) InSync() bool { return slices.Contains(f.Partition.current().isr, f.Partition.node) }
+func (f *Follower) InSync() bool { return f.Partition.InISR(f.Partition.node) }
 
 // Throttled tells whether follower.replication.throttled.rate applies. It never
 // applies to the ISR.

@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 )
 
@@ -134,6 +135,9 @@ func (p *Partition) Throttles(follower int32) bool {
 	r := p.stateOf(follower)
 	return r != nil && !r.counts() && p.state.config.LeaderThrottled.Has(p.tp.Partition, p.node)
 }
+
+// InISR tells whether a broker is in the committed ISR.
+func (p *Partition) InISR(id int32) bool { return slices.Contains(p.current().isr, id) }
 
 // counts tells whether the high watermark waits for the replica.
 func (r *followerState) counts() bool {

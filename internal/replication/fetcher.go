@@ -18,7 +18,7 @@ import (
 // fetcher copies the partitions of one leader into one log dir. It has one
 // connection, and its goroutine repeats these steps:
 //
-//  1. Name the partitions whose position has changed (session.go).
+//  1. Name the partitions whose position has changed (session.go), unless the leader pushes (push.go).
 //  2. Wait until the response begins.
 //  3. Append to each log while the rest of the response arrives (protocol.FetchReader).
 //     The batches stay in the connection's buffer. Truncations follow step 6 (truncate.go).
@@ -78,6 +78,8 @@ type fetcher struct {
 	failures failures
 	request  protocol.FetchRequest
 	fetched  protocol.FetchReader
+	// pushed is true if the last response has announced another one.
+	pushed bool
 	// sharing is above 0 while partitions that are in sync get records, so that the fetcher must not
 	// wait for a background flush. Each response without such records lowers it by one.
 	sharing int
@@ -91,7 +93,7 @@ type fetcher struct {
 	truncations []*truncation
 }
 
-var fetchAPI = interbroker.API{Key: 1, Version: protocol.FollowerFetchVersion, Flexible: true}
+var fetchAPI = interbroker.API{Key: 1, Version: protocol.FollowerFetchVersion, Flexible: true, Repeats: true}
 
 // firstPause is the pause after a first failure. The usual cause is a leader that has not learned of
 // its election yet, which takes about this long.
@@ -154,8 +156,11 @@ func (f *fetcher) connection(ctx context.Context) error {
 	}
 }
 
-// send prepares the next request and writes it.
+// send prepares the next request and writes it, unless the last one has a further response.
 func (f *fetcher) send(ctx context.Context, conn *interbroker.Conn) error {
+	if f.pushed {
+		return nil
+	}
 	f.ahead.sending.Lock()
 	defer f.ahead.sending.Unlock()
 	f.prepare()
@@ -169,7 +174,9 @@ func (f *fetcher) round(conn *interbroker.Conn) error {
 	if err != nil {
 		return err
 	}
-	f.continueSession(session)
+	if !f.pushed {
+		f.continueSession(session)
+	}
 	idle := true
 	var outOfRange, evicted []*cursor
 	for p := f.fetched.Next(); p != nil; p = f.fetched.Next() {
@@ -183,6 +190,9 @@ func (f *fetcher) round(conn *interbroker.Conn) error {
 				f.fail(c, err)
 			}
 		}
+	}
+	if f.pushed = f.fetched.More(); f.pushed {
+		f.followPush()
 	}
 	f.flush()
 	f.truncate()

@@ -38,8 +38,22 @@ func (s *FollowerSession) Fetch(ctx context.Context, req *protocol.FetchRequest)
 	if s.sharing > 0 {
 		s.loader.start(s.queue)
 	}
-	s.minBytes, s.waitLimit = int(req.MinBytes), time.Duration(req.MaxWaitMillis)*time.Millisecond
+	s.beginWait(req)
 	return nil
+}
+
+func (s *FollowerSession) beginWait(req *protocol.FetchRequest) {
+	s.minBytes, s.pushLeft = 0, 0
+	if req.MaxWaitMillis > 0 {
+		s.minBytes = int(req.MinBytes)
+	}
+	if !s.MustWait() {
+		return
+	}
+	s.timer.Reset(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, s.maxWait))
+	if req.Push && s.readsAhead && s.id != 0 {
+		s.pushLeft = pushBytes
+	}
 }
 
 // fullBytes returns the size at which a response counts as full. Filling the last eighth is not worth a
@@ -147,14 +161,10 @@ func (s *FollowerSession) count(f *Followed) {
 }
 
 // MustWait tells whether the current request has nothing to tell yet.
-func (s *FollowerSession) MustWait() bool {
-	return !s.urgent && s.bytes < s.minBytes && s.waitLimit > 0
-}
+func (s *FollowerSession) MustWait() bool { return !s.urgent && s.bytes < s.minBytes }
 
 // Wait returns when there is something to tell, or when the time is over.
 func (s *FollowerSession) Wait(ctx context.Context) {
-	s.timer.Reset(min(s.waitLimit, s.maxWait))
-	defer s.timer.Stop()
 	for s.MustWait() {
 		select {
 		case <-s.waiter.C:

@@ -6,15 +6,16 @@ import "ottla/internal/protocol"
 func (s *FollowerSession) ReadsAhead() bool { return s.readsAhead }
 
 // Report counts an offset that the follower has flushed since its last request. The goroutine that calls
-// Fetch must call it, in the order of the connection. It may run beside Wait and Release.
+// Fetch must call it, in the order of the connection. It may run beside Wait, Push, Release and Resume.
 //
 // A report counts only in the leader epoch of that request, and only up to its position, because the
 // records above were not checked for divergence (R7). The next request meets any error again.
 func (s *FollowerSession) Report(r protocol.Flushed) {
-	s.removing.Lock()
+	s.reporting.Lock()
 	f := s.index[key{r.Topic, r.Partition}]
-	s.removing.Unlock()
-	if f != nil && f.checked && r.LeaderEpoch == f.at.LeaderEpoch && f.stored < r.Offset && r.Offset <= f.at.Offset {
+	counts := f != nil && f.checked && r.LeaderEpoch == f.at.LeaderEpoch && f.stored < r.Offset && r.Offset <= f.at.Offset
+	s.reporting.Unlock()
+	if counts {
 		f.stored = r.Offset
 		_ = s.countStored(f)
 	}
@@ -22,7 +23,9 @@ func (s *FollowerSession) Report(r protocol.Flushed) {
 
 // countStored tells the partition how far the follower has stored it.
 func (s *FollowerSession) countStored(f *Followed) error {
+	s.reporting.Lock()
 	at := f.at
+	s.reporting.Unlock()
 	at.Offset = f.stored
 	return f.partition.ReplicaFetched(s.from, at)
 }

@@ -68,6 +68,7 @@ func (fs *Followers) Partitions() int64 { return fs.partitions.Load() }
 //     fetched much newer records of the others.
 //  8. A follower that reads ahead gets the records after its log end, but only its flushed offset counts.
 //     Its reports raise that offset, also while a fetch waits (follower_report.go).
+//  9. Such a follower may get further responses without a request (push.go).
 //
 // A follower cannot add a partition while its fetch waits. So an election on this
 // node ends the wait, and the next waits are short. Rejected: a new connection
@@ -83,12 +84,13 @@ type FollowerSession struct {
 	id int32
 	// epoch is the session epoch that the next request must have.
 	epoch int32
-	// removing is held while a partition leaves index, and while Report, which does not hold busy, reads index.
-	removing sync.Mutex
-	index    map[key]*Followed
-	slots    []*Followed // by their index in the waiter
-	free     []int       // slots that are nil
-	queue    []*Followed
+	// reporting is held while a partition leaves index or Push moves it, and while Report, which does not
+	// hold busy, reads either.
+	reporting sync.Mutex
+	index     map[key]*Followed
+	slots     []*Followed // by their index in the waiter
+	free      []int       // slots that are nil
+	queue     []*Followed
 	// dropped has the partitions that left the session with the last response.
 	dropped map[key]bool
 	waiter  *replica.Waiter
@@ -109,9 +111,10 @@ type FollowerSession struct {
 	// maxBytes is the limit for the records of the current response. The fields up to continued
 	// describe the current request.
 	maxBytes int
-	// minBytes is the size for which the request waits, at most for waitLimit.
-	minBytes  int
-	waitLimit time.Duration
+	// minBytes is the size for which the request waits, until timer fires. It is 0 if it must not wait.
+	minBytes int
+	// pushLeft is what remains of pushBytes. It is 0 unless the request allows further responses.
+	pushLeft int
 	// bytes is the size of the records that were read for it.
 	bytes int
 	// backlogLeft is the number of bytes that partitions which are catching up may still get, while
@@ -322,8 +325,8 @@ func (s *FollowerSession) remove(f *Followed) {
 	f.unwatch()
 	f.unwatch, s.slots[f.slot], s.free = nil, nil, append(s.free, f.slot)
 	s.shared.partitions.Add(-1)
-	s.removing.Lock()
-	defer s.removing.Unlock()
+	s.reporting.Lock()
+	defer s.reporting.Unlock()
 	delete(s.index, f.key)
 }
 

@@ -43,7 +43,7 @@ type cursor struct {
 	throttled bool
 	// flushing is true if a flush of the last records was requested, and the next request need not wait for it.
 	flushing bool
-	// told is the log end in the last request that named the partition. It changes under readAhead.sending.
+	// told is the log end that the leader knows, from a request or from its own push. It changes under readAhead.sending.
 	told replica.Position
 	// toldHeld is true if that request asked for 0 bytes.
 	toldHeld bool
@@ -106,6 +106,7 @@ func (f *fetcher) applyChanges() {
 // newSession makes the next requests name all partitions (KIP-227).
 func (f *fetcher) newSession() {
 	f.applyChanges()
+	f.pushed = false
 	f.request.Reset()
 	clear(f.forgotten)
 	f.moved = slices.DeleteFunc(f.moved, f.ended)
@@ -229,6 +230,7 @@ func (f *fetcher) prepare() {
 	}
 	r := &f.request
 	r.ReplicaID, r.ReplicaEpoch = o.NodeID, o.BrokerEpoch()
+	r.Push = f.ahead.allowed && len(f.held) == 0
 	r.MaxWaitMillis, r.MinBytes, r.MaxBytes = int32(max(1, wait.Milliseconds())), max(1, cfg.FetchMinBytes), cfg.FetchResponseMaxBytes
 }
 

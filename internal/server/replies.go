@@ -114,11 +114,17 @@ func (q *replies) write() {
 		if p == nil {
 			return
 		}
-		if err := q.send(p, &out); err != nil {
+		reply := p.reply
+		err := q.send(p, &out)
+		if err != nil {
 			q.conn.kill(err)
 		}
 		p.release()
-		q.pop()
+		if err == nil && reply.Again != nil && reply.Again() {
+			p.reply, p.released = reply, false
+		} else {
+			q.pop()
+		}
 	}
 }
 

@@ -88,6 +88,7 @@ type readPlan struct {
 	bounded  bool  // the region must also end before the batch at to
 	next     int64 // base of the next segment, for offsets that are not in this one
 	upTo     int64
+	cut      bool // the limit of bytes has ended the region
 	check    bool // parts of the segment may be unverified
 	checking checking
 	kind     iosched.Kind
@@ -175,7 +176,7 @@ func (l *Log) read(p *readPlan, maxBytes int, minOne bool) (Slice, error) {
 	if err == nil && n > 0 {
 		return Slice{
 			segment: s, handle: h, from: p.from.offset, pos: p.from.pos, length: n, loaded: p.loaded, older: p.next < p.upTo,
-			log: l, generation: p.generation,
+			whole: !p.cut && p.damage == nil && p.next >= p.upTo, log: l, generation: p.generation,
 		}, nil
 	}
 	s.file.Release()
@@ -203,10 +204,11 @@ func (l *Log) region(p *readPlan, h vfs.File, maxBytes int, minOne bool) (int, e
 		}
 	}
 	length := limit - p.from.pos
+	p.cut = length > int64(maxBytes)
 	switch {
 	case length <= 0:
 		return 0, nil
-	case length <= int64(maxBytes):
+	case !p.cut:
 	case p.from.size <= int64(maxBytes):
 		length = int64(maxBytes)
 	case minOne:

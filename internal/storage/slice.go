@@ -32,6 +32,7 @@ type Slice struct {
 	length  int
 	loaded  int64
 	older   bool
+	whole   bool
 
 	log        *Log
 	generation uint64 // of the log when it was read
@@ -57,6 +58,9 @@ func (s *Slice) Loaded() int64 { return s.loaded }
 
 // Older tells whether the read could also have had records of a later segment. Waiting does not make such a Slice longer.
 func (s *Slice) Older() bool { return s.older }
+
+// Whole tells whether the region has all batches of the offsets that its read has asked for.
+func (s *Slice) Whole() bool { return s.whole }
 
 func (s *Slice) end() int64 { return s.pos + int64(s.length) }
 

@@ -29,7 +29,7 @@ var lockOrder = []string{
 	"storage.reserve.mu",
 
 	// These locks guard only memory, although releasing a file under Log.mu may close a descriptor.
-	"replica.Manager.mu replication.FollowerSession.removing replication.acceptedLoss.mu",
+	"replica.Manager.mu replication.FollowerSession.reporting replication.acceptedLoss.mu",
 	"replication.Service.mu",
 	"replica.Partition.mu replication.fetcher.mu",
 	"replica.activeList.mu replica.Waiter.mu replica.Pending.mu replica.cuts.mu replication.proposals.mu",
