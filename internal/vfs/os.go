@@ -10,7 +10,7 @@ import (
 // OS is the machine's own file system. The zero value is ready to use.
 //
 // The platform-specific parts are in os_linux.go (pwritev, fdatasync, syncfs,
-// locks), os_plain.go (portable versions of the first three), os_unix.go,
+// locks), aio_linux.go, os_plain.go (portable versions of the first three calls), os_unix.go,
 // os_bsd.go and os_windows.go.
 type OS struct{}
 
