@@ -16,6 +16,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/repairs"
+	"ottla/internal/socket"
 	"ottla/internal/vfs"
 )
 
@@ -85,7 +86,7 @@ func OS(log *slog.Logger) Env {
 		Access:  access,
 		WorkDir: workDir,
 		Listen:  net.Listen,
-		Dial:    dial.System,
+		Dial:    dial.New(net.DefaultResolver.LookupIPAddr, socket.Dial).Dial,
 		Resolve: func(host string) ([]netip.Addr, error) {
 			return net.DefaultResolver.LookupNetIP(context.Background(), "ip", host)
 		},

@@ -23,6 +23,7 @@ import (
 	"ottla/internal/meter"
 	"ottla/internal/protocol"
 	"ottla/internal/security"
+	"ottla/internal/socket"
 )
 
 // conn is one connection.
@@ -43,7 +44,6 @@ import (
 // between them. This costs two goroutine switches per request and twice the
 // stack memory. Also rejected:
 //
-//   - RawSyscall for reads. It saves CPU on small requests, but sysmon could sleep through a long one.
 //   - Taking a buffer only when the socket is readable. It costs a system call for each request.
 //   - TCP_NOTSENT_LOWAT and MSG_MORE, which cost CPU and throughput.
 //   - TCP_CORK, fixed receive buffers and smaller sendfile regions, which gain nothing.
@@ -215,7 +215,11 @@ const (
 
 // tune sets the sizes of the socket's buffers if they are configured.
 func (c *conn) tune() {
-	tcp, ok := c.nc.(*net.TCPConn)
+	tcp, ok := c.nc.(interface {
+		net.Conn
+		SetWriteBuffer(bytes int) error
+		SetReadBuffer(bytes int) error
+	})
 	if !ok {
 		return
 	}
@@ -315,6 +319,8 @@ func (c *conn) cutClientID() {
 	}
 }
 
+const fetchKey = 1
+
 // handle answers the current request, or parks the reply.
 func (c *conn) handle() error {
 	c.enter(handling)
@@ -327,6 +333,9 @@ func (c *conn) handle() error {
 		if err := c.awaitPermit(); err != nil {
 			return err
 		}
+	}
+	if e.Kind != api.Pipelined && c.header.Key != fetchKey { // other small requests may be much work
+		socket.WakeMonitor()
 	}
 	if e.Kind != api.Pipelined {
 		if err := c.turn(); err != nil {

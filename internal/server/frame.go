@@ -7,6 +7,7 @@ import (
 	"ottla/internal/admission"
 	"ottla/internal/api"
 	"ottla/internal/protocol"
+	"ottla/internal/socket"
 )
 
 // frame is one request in its wire format, without the length field.
@@ -296,7 +297,7 @@ func (c *conn) fill(n int) error {
 // read appends the bytes that have arrived to the unread bytes.
 func (c *conn) read() (int, error) {
 	in := &c.in
-	if in.w == 0 && c.raw != nil && canRead {
+	if in.w == 0 && c.raw != nil && socket.CanRead {
 		if err := c.raw.Read(in.first); err != nil {
 			return 0, err
 		}
@@ -315,7 +316,7 @@ func (c *conn) readFirst(fd uintptr) (done bool) {
 	if in.buffer == nil {
 		in.buffer = c.server.buffers.get(inputSize)
 	}
-	n, again, err := readSocket(fd, in.buffer.b)
+	n, again, err := socket.Read(fd, in.buffer.b)
 	if again {
 		c.dropInput()
 		return false

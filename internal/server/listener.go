@@ -14,6 +14,7 @@ import (
 	"ottla/internal/api"
 	"ottla/internal/config"
 	"ottla/internal/security"
+	"ottla/internal/socket"
 	"ottla/internal/xsync"
 )
 
@@ -86,6 +87,7 @@ func (l *listener) accept() {
 		switch {
 		case err == nil:
 			pause = acceptPauses.First
+			accepted = socket.Wrap(accepted)
 			l.resetOnClose(accepted)
 			if peer := addrPort(accepted.RemoteAddr()); l.balancers.contain(peer) {
 				l.admitProxied(accepted, peer)

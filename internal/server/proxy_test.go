@@ -191,7 +191,7 @@ func TestProxiedConnectionIsNotWrapped(t *testing.T) {
 	x.server.mu.Lock()
 	defer x.server.mu.Unlock()
 	for c := range x.server.conns {
-		if _, ok := c.nc.(*net.TCPConn); !ok || c.raw == nil {
+		if _, ok := c.nc.(lingerer); !ok || c.raw == nil {
 			t.Errorf("the connection is a %T", c.nc)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // nor a direct read can bypass the encryption.
 type tlsConn struct {
 	*tls.Conn
-	socket *socket
+	socket *tlsSocket
 }
 
 // Close does not wait for a client that does not read, as tls.Conn would.
@@ -56,8 +56,8 @@ func (t tlsConn) Write(b []byte) (int, error) {
 	return n, errors.Join(err, t.socket.collect(nil))
 }
 
-// socket is the connection below TLS.
-type socket struct {
+// tlsSocket is the connection below TLS.
+type tlsSocket struct {
 	*admission.Socket
 	conn *conn
 
@@ -72,7 +72,7 @@ type socket struct {
 // this limit for each message. crypto/tls would hold 256 KiB before a login.
 const maxHandshake = 32 << 10
 
-func (s *socket) Read(b []byte) (int, error) {
+func (s *tlsSocket) Read(b []byte) (int, error) {
 	if !s.shaking {
 		return s.Socket.Read(b)
 	}
@@ -84,7 +84,7 @@ func (s *socket) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (s *socket) Write(b []byte) (int, error) {
+func (s *tlsSocket) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.collected == nil {
@@ -100,7 +100,7 @@ func (s *socket) Write(b []byte) (int, error) {
 }
 
 // collect writes what was collected. Later writes are collected in buffer.
-func (s *socket) collect(buffer []byte) error {
+func (s *tlsSocket) collect(buffer []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.flush()
@@ -108,7 +108,7 @@ func (s *socket) collect(buffer []byte) error {
 	return err
 }
 
-func (s *socket) flush() (err error) {
+func (s *tlsSocket) flush() (err error) {
 	if len(s.collected) > 0 {
 		_, err = s.Socket.Write(s.collected)
 		s.collected = s.collected[:0]

@@ -181,7 +181,7 @@ func (c *conn) secure() {
 	}
 	if settings := l.security.TLS(); settings != nil {
 		c.belowTLS = l.handshakes.Wrap(c.nc)
-		below := &socket{Socket: c.belowTLS, conn: c, shaking: true}
+		below := &tlsSocket{Socket: c.belowTLS, conn: c, shaking: true}
 		c.nc, c.raw = tlsConn{tls.Server(below, settings), below}, nil
 		c.server.tlsConns.Add(1)
 		timeout = tlsTimeout
