@@ -53,6 +53,8 @@ type world struct {
 	workingSince atomic.Pointer[time.Time]
 	// hangsUp is an address. New connections to it end before their first byte.
 	hangsUp atomic.Value
+	// calls may be nil.
+	calls *socketCalls
 }
 
 // seedsDrawn has an *atomic.Uint64 for the name of each test.
@@ -102,13 +104,13 @@ func load(t testing.TB, set ...string) *config.Broker {
 // env is the node's outside. Each start draws other random ids.
 func (w *world) env() Env {
 	start := time.Now()
-	return Env{
+	return w.calls.countIn(Env{
 		Now:     func() time.Time { return time.Now().Add(time.Duration(w.skew.Load() + w.paused.Load())) },
 		Elapsed: func() time.Duration { return time.Since(start) + time.Duration(w.paused.Load()) },
 		FS:      w.faults, Bucket: w.bucket, Seed: nextSeed(w), Log: slog.New(w.log),
 		Listen: w.host.Listen, Dial: w.dialOut, Resolve: w.host.Resolve, Hostname: w.host.Hostname,
 		DiskWork: func(string) vfs.WorkCounter { return w.diskWork },
-	}
+	})
 }
 
 // dialOut opens the connections of the node.
