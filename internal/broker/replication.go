@@ -40,10 +40,7 @@ func (n *Node) openReplicas() {
 	n.replication.Start(n.replicas)
 }
 
-func (n *Node) defaultMinISR(topic string) bool {
-	origin, _ := n.controller.Image().Config(metadata.ResourceConfigOrigins, topic, "min.insync.replicas")
-	return origin == metadata.OriginSourceDefault
-}
+func (n *Node) defaultMinISR(topic string) bool { return n.controller.Image().HasDefaultMinISR(topic) }
 
 func (n *Node) noController() bool {
 	return int64(n.env.Elapsed()) >= n.sessionEnd.Load() || n.transport.MajorityEnded()

@@ -61,6 +61,9 @@ func markSourceDefaults(topic string, names []string) (records []metadata.Messag
 	for _, name := range names {
 		records = append(records, originRecord(topic, name, new(metadata.OriginSourceDefault)))
 	}
+	if slices.Contains(names, minISRKey) {
+		records = append(records, originRecord(topic, metadata.OriginsSafeAcks, new("true")))
+	}
 	return records
 }
 

@@ -19,6 +19,16 @@ const (
 // owner has set that config. With "false" an earlier release's mirror may have. Without it, config.MayBeFromMirror decides.
 const OriginsKnown = "known"
 
+// OriginsSafeAcks is stored beside the origins of a topic whose min.insync.replicas has got OriginSourceDefault from
+// release 0.9.0 or later. A topic without it may have producers that rely on acks=1 with only one replica in sync.
+const OriginsSafeAcks = "safe.acks"
+
+// HasDefaultMinISR tells whether nobody has chosen the min.insync.replicas of a topic, or relies on Kafka's rule for acks=1.
+func (img *Image) HasDefaultMinISR(topic string) bool {
+	origins := img.Configs(ResourceConfigOrigins, topic)
+	return origins["min.insync.replicas"] == OriginSourceDefault && origins[OriginsSafeAcks] == "true"
+}
+
 // KnowsOrigins is false for a topic that a release before 0.7.0 has promoted, and for most ordinary topics.
 func (img *Image) KnowsOrigins(topic string) bool {
 	known, _ := img.Config(ResourceConfigOrigins, topic, OriginsKnown)
