@@ -180,8 +180,8 @@ func (n *Node) heartbeat(ctx context.Context, wantShutdown bool) (*kmsg.BrokerHe
 		req.UnknownTags.Set(protocol.LogEndsTag, protocol.AppendLogEnds(nil, ends))
 		req.UnknownTags.Set(protocol.LogDoubtsTag, protocol.AppendLogDoubts(nil, ends))
 	}
-	if wantShutdown {
-		req.UnknownTags.Set(protocol.AheadTag, protocol.AppendLogEnds(nil, n.replicas.Ahead(maxLogEnds)))
+	if ahead := n.ahead(ctx, wantShutdown); ahead != nil { // after the offset, which lets other brokers stop
+		req.UnknownTags.Set(protocol.AheadTag, protocol.AppendLogEnds(nil, ahead))
 	}
 	status := n.status()
 	if n.hasPeers() {
@@ -206,6 +206,26 @@ func (n *Node) heartbeat(ctx context.Context, wantShutdown bool) (*kmsg.BrokerHe
 		}
 	}
 	return resp, protocol.Code(resp.ErrorCode)
+}
+
+// ahead returns the value of protocol.AheadTag. A follower that stops gets half the time between two
+// heartbeats to catch up.
+func (n *Node) ahead(ctx context.Context, wantShutdown bool) []protocol.LogEnd {
+	if wantShutdown {
+		return n.replicas.Ahead(maxLogEnds)
+	}
+	var stopping []int32
+	for b := range n.controller.Image().Brokers() {
+		if b.InControlledShutdown && !b.Fenced {
+			stopping = append(stopping, b.ID)
+		}
+	}
+	if stopping == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.static.Metadata.BrokerHeartbeatInterval/2)
+	defer cancel()
+	return n.replicas.AheadOfStopping(ctx, stopping, maxLogEnds)
 }
 
 // heartbeatOffset returns an offset of the metadata that has all that the controller had

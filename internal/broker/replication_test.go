@@ -35,9 +35,15 @@ type replicaSet struct {
 
 func onReplicas(t *testing.T, replicas []int32, test func(t *testing.T, r *replicaSet), set ...string) {
 	t.Helper()
+	onDefaultReplicas(t, replicas, test, append([]string{"min.insync.replicas=2"}, set...)...)
+}
+
+// onDefaultReplicas leaves min.insync.replicas to the controller.
+func onDefaultReplicas(t *testing.T, replicas []int32, test func(t *testing.T, r *replicaSet), set ...string) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, append([]string{
-			"controller.quorum.voters=9@n9:9093", "controller.listener.names=CONTROLLER", "min.insync.replicas=2", "replica.lag.time.max.ms=3000",
+			"controller.quorum.voters=9@n9:9093", "controller.listener.names=CONTROLLER", "replica.lag.time.max.ms=3000",
 		}, set...)...)
 		c.own[9] = []string{"process.roles=controller", "listeners=CONTROLLER://:9093"}
 		for id := int32(1); id <= 3; id++ {

@@ -251,3 +251,23 @@ func TestLossOfAcks1InACrashIsAnEvent(t *testing.T) {
 		})
 	}
 }
+
+// The controller may be gone when the leader stops, so it must know before the follower stops.
+func TestFollowerThatStopsWithoutAPromisedRecordIsNotEligible(t *testing.T) {
+	t.Parallel()
+	for latency, eligible := range map[time.Duration]bool{50 * time.Millisecond: true, time.Minute: false} {
+		onDefaultReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
+			r.write("a")
+			r.stop(3)
+			r.net.SetLatency(func(from, to string) time.Duration {
+				return map[[2]string]time.Duration{{"n1", "n2"}: latency}[[2]string{from, to}]
+			})
+			wantCode(t, "acks=1", int16(r.writeHastily("b")), protocol.None)
+			follower := r.on(2).Log()
+			r.stop(2)
+			if elr := r.state().ELR; slices.Contains(elr, 2) != eligible || follower.EndOffset() == 2 != eligible {
+				t.Errorf("with a latency of %v, the follower has %d records, and the ELR is %v", latency, follower.EndOffset(), elr)
+			}
+		})
+	}
+}

@@ -59,7 +59,7 @@ func (c *Controller) receiveHeartbeat(ctx context.Context, req *kmsg.BrokerHeart
 
 // changesNothing tells whether a heartbeat leaves an active broker as it is.
 func changesNothing(b *metadata.Broker, req *kmsg.BrokerHeartbeatRequest) bool {
-	return b != nil && b.Epoch == req.BrokerEpoch && b.Active() && !req.WantFence && !req.WantShutdown &&
+	return b != nil && b.Epoch == req.BrokerEpoch && b.Active() && !req.WantFence && !req.WantShutdown && !isAhead(req) &&
 		!slices.ContainsFunc(req.OfflineLogDirs, b.HasLogDir) && !changesCordons(b, req)
 }
 

@@ -78,7 +78,12 @@ func (given notices) add(img *metadata.Image, records []metadata.Message) (due [
 	return due
 }
 
-// emptyELRs lets the partitions in which a stopping leader is ahead of the ELR wait for that leader.
+func isAhead(req *kmsg.BrokerHeartbeatRequest) bool {
+	ahead, _ := protocol.Tag(&req.UnknownTags, protocol.AheadTag)
+	return len(ahead) > 0
+}
+
+// emptyELRs lets the partitions in which a leader is ahead of the ELR wait for that leader.
 func emptyELRs(v *view, req *kmsg.BrokerHeartbeatRequest) (records []metadata.Message) {
 	ahead, _ := protocol.Tag(&req.UnknownTags, protocol.AheadTag)
 	for _, e := range protocol.ParseLogEnds(ahead, nil) {

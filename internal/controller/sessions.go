@@ -202,7 +202,10 @@ func (c *Controller) touch(req *kmsg.BrokerHeartbeatRequest) (*session, error) {
 		return nil, errNoSession(req.BrokerID)
 	}
 	if s.epoch == req.BrokerEpoch {
-		s.offset, s.connected = req.CurrentMetadataOffset, true
+		if !isAhead(req) { // the offset would let a follower stop before it has left the ELR
+			s.offset = req.CurrentMetadataOffset
+		}
+		s.connected = true
 		c.startTimer(req.BrokerID, s)
 		c.noteStatus(s, req)
 		if len(req.OfflineLogDirs) == 0 {

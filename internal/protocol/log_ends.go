@@ -14,8 +14,8 @@ const LogEndsTag = 10_064
 // and the LogDoubt. It is a tag of its own because a controller of 0.8.0 reads only the other.
 const LogDoubtsTag = 10_066
 
-// AheadTag has the format of LogEndsTag. A broker that stops lists the partitions in which it has acknowledged
-// records that the ELR lacks.
+// AheadTag has the format of LogEndsTag. When a leader or a follower stops, the leader lists the partitions in
+// which it has acknowledged records that the ELR lacks.
 const AheadTag = 10_067
 
 // LogEnd is where the intact part of a replica's log ends. The fields are encoded in this order.

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"time"
 
@@ -20,8 +21,9 @@ import (
 //
 // A follower that has stopped may be elected too, if this leader is missing when it returns: from the ELR,
 // or from an ISR that no controller could change. With the default min.insync.replicas the leader makes no
-// promise then (mayBePassedOver). Otherwise it names those partitions to the controller when it stops
-// (Ahead), and they wait for its return.
+// promise then (mayBePassedOver), and a follower that stops without an earlier one leaves the ELR
+// (AheadOfStopping). Otherwise the leader names those partitions to the controller when it stops (Ahead),
+// and they wait for its return.
 //
 // A leader yields when its broker stops, when the controller has given notice, and when its own proposal
 // may end its leadership.
@@ -108,27 +110,49 @@ func (p *Partition) checkYield() []int32 {
 // node has acknowledged, or when ctx is done. From then on, no producer is answered before they have.
 func (m *Manager) Yield(ctx context.Context) {
 	m.options.stopping.Store(true)
+	m.awaitLeaders(ctx, func(p *Partition, attempt int) bool {
+		done := p.lacking() == nil
+		if !done && attempt == 0 {
+			p.yield()
+		}
+		return done
+	})
+}
+
+// awaitLeaders calls done, with mu held, until it is true for each partition that this node leads. If ctx is
+// done before, it returns the others.
+func (m *Manager) awaitLeaders(ctx context.Context, done func(p *Partition, attempt int) bool) []*Partition {
 	waiting := slices.Collect(m.All())
 	for attempt := range (xsync.Backoff{First: time.Millisecond, Max: 50 * time.Millisecond}).Attempts(ctx) {
 		waiting = slices.DeleteFunc(waiting, func(p *Partition) bool {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			done := !p.role.is(leading) || p.lacking() == nil
-			if !done && attempt == 0 {
-				p.yield()
-			}
-			return done
+			return !p.role.is(leading) || done(p, attempt)
 		})
 		if len(waiting) == 0 {
-			return
+			break
 		}
 	}
+	return waiting
+}
+
+// AheadOfStopping waits until the stopping brokers have every promised record of the partitions that they may
+// lead later. If ctx is done before, it lists the partitions in which they do not.
+func (m *Manager) AheadOfStopping(ctx context.Context, stopping []int32, limit int) []protocol.LogEnd {
+	slow := m.awaitLeaders(ctx, func(p *Partition, _ int) bool {
+		return !slices.ContainsFunc(p.followers, func(r followerState) bool {
+			return slices.Contains(stopping, r.id) && slices.Contains(p.state.source.ELR, r.id) && p.lacksPromised(&r) && p.mayBePassedOver()
+		})
+	})
+	return ahead(slices.Values(slow), limit)
 }
 
 // Ahead lists the partitions in which this leader has acknowledged a record that an electable follower
 // lacks. After Yield that is one in the ELR, unless the controller has not answered.
-func (m *Manager) Ahead(limit int) (ends []protocol.LogEnd) {
-	for p := range m.All() {
+func (m *Manager) Ahead(limit int) []protocol.LogEnd { return ahead(m.All(), limit) }
+
+func ahead(partitions iter.Seq[*Partition], limit int) (ends []protocol.LogEnd) {
+	for p := range partitions {
 		p.mu.Lock()
 		lacks := func(r followerState) bool {
 			return (r.inSync || slices.Contains(p.state.source.ELR, r.id)) && p.lacksPromised(&r)
