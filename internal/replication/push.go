@@ -12,7 +12,8 @@ import (
 //  2. A response says that another one follows, if it takes the follower to the end of each log. Both
 //     sides then go on from those ends. Still only a report lets the high watermark pass them.
 //  3. Anything else ends the pushing: an error, a backlog, a new log start, and the end of the request's
-//     wait. So the follower can change its session as soon as it can while it is idle.
+//     wait. A follower changes its session only in a request, so it waits for that no longer than
+//     it does on an idle partition.
 
 // The responses to one request have at most pushBytes, and each counts as minPushBytes or more. That limits
 // what waits for a slow follower, and the partitions that each response visits.

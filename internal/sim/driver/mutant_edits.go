@@ -130,6 +130,7 @@ var mutantEdits = []edit{
 	// Followers that receive while they flush.
 	{file: "replica/follower.go", find: `if p.awaitsFlush(f.Log, end)`, with: `@ && !mutant.Is("follower-tells-unflushed")`},
 	{file: "replication/follower_report.go", find: `at.Offset = f.stored`, with: `if !mutant.Is("read-position-counted") { @ }`},
+	{file: "replication/push.go", find: `f.at.Offset = f.Read.LogEnd`, with: `@; if mutant.Is("pushed-records-counted") { _ = f.partition.ReplicaFetched(s.from, f.at) }`},
 	{file: "replication/read_ahead.go", find: `if ok && stored > c.stored {`, with: `@ if mutant.Is("report-covers-later-records") { stored = c.told.Offset }`},
 	{file: "replica/leadership.go", find: `if p.durable.Load()`, with: `@ && !mutant.Is("new-leader-counts-unflushed")`},
 
