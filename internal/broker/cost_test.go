@@ -63,7 +63,7 @@ func (c countedConn) Read(b []byte) (int, error)  { c.calls.reads.Add(1); return
 func (c countedConn) Write(b []byte) (int, error) { c.calls.writes.Add(1); return c.Conn.Write(b) }
 
 // passRecords sends one record after the other to a consumer that waits for it.
-func passRecords(t *testing.T, producer, consumer *client, offset, n int64) {
+func passRecords(t *testing.T, producer, consumer *client, acks int16, offset, n int64) {
 	for end := offset + n; offset < end; offset++ {
 		fetched := make(chan int)
 		go func() {
@@ -78,7 +78,7 @@ func passRecords(t *testing.T, producer, consumer *client, offset, n int64) {
 			fetched <- len(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches)
 		}()
 		time.Sleep(2 * time.Millisecond)
-		resp := ask[*kmsg.ProduceResponse](producer, 9, produceOf("t", 0, -1, batch(nil, fmt.Sprint(offset))))
+		resp := ask[*kmsg.ProduceResponse](producer, 9, produceOf("t", 0, acks, batch(nil, fmt.Sprint(offset))))
 		if bytes := <-fetched; resp.Topics[0].Partitions[0].ErrorCode != 0 || bytes == 0 {
 			t.Fatalf("offset %d: %+v, and %d bytes are fetched", offset, resp.Topics[0].Partitions[0], bytes)
 		}
@@ -89,8 +89,15 @@ func passRecords(t *testing.T, producer, consumer *client, offset, n int64) {
 // what a node does now and then.
 func TestCallsOfOneRecordOnThreeNodes(t *testing.T) {
 	t.Parallel()
+	t.Run("acks=all", func(t *testing.T) { wantCalls(t, -1, "fsync", 3.5, 3.5) })
+	t.Run("acks=1", func(t *testing.T) { wantCalls(t, 1, "fsync", 4.5, 3.5) }) // the leader also writes its segment
+	t.Run("page-cache", func(t *testing.T) { wantCalls(t, -1, "page-cache", 3.5, 0.5) })
+}
+
+func wantCalls(t *testing.T, acks int16, durability string, writes, syncs float64) {
 	synctest.Test(t, func(t *testing.T) {
-		c, sockets := newCluster(t, "ottla.disk.reserve.bytes=1048576", "ottla.write.buffer.bytes=4194304"), new(socketCalls)
+		c := newCluster(t, "ottla.disk.reserve.bytes=1048576", "ottla.write.buffer.bytes=4194304", "ottla.durability="+durability)
+		sockets := new(socketCalls)
 		for _, id := range allThree {
 			c.world(id).calls = sockets
 		}
@@ -112,21 +119,21 @@ func TestCallsOfOneRecordOnThreeNodes(t *testing.T) {
 			// From producer and consumer, and of the four messages between the nodes.
 			{"reads of sockets", sockets.reads.Load, 6.2},
 			{"reads of files", func() int64 { return files(vfs.OpRead) }, 0.1},
-			// One to the journal of each node.
-			{"writes of files", func() int64 { return files(vfs.OpWrite) }, 3.5},
-			{"syncs", func() int64 { return files(vfs.OpSync | vfs.OpSyncFS | vfs.OpSyncDir) }, 3.5},
+			// One on each node.
+			{"writes of files", func() int64 { return files(vfs.OpWrite) }, writes},
+			{"syncs", func() int64 { return files(vfs.OpSync | vfs.OpSyncFS | vfs.OpSyncDir) }, syncs},
 			{"other calls for files", func() int64 {
 				return files(vfs.OpAny &^ (vfs.OpRead | vfs.OpWrite | vfs.OpSync | vfs.OpSyncFS | vfs.OpSyncDir))
 			}, 0.5},
 		}
 		const warmUp, records = 1000, 500
 		producer, consumer := c.connect(1), c.connect(1)
-		passRecords(t, producer, consumer, 0, warmUp)
+		passRecords(t, producer, consumer, acks, 0, warmUp)
 		var before []int64
 		for _, x := range counts {
 			before = append(before, x.count())
 		}
-		passRecords(t, producer, consumer, warmUp, records)
+		passRecords(t, producer, consumer, acks, warmUp, records)
 		for i, x := range counts {
 			each := float64(x.count()-before[i]) / records
 			t.Logf("%.2f %s", each, x.what)

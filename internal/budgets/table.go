@@ -273,7 +273,7 @@ var table = [Count]Row{
 	},
 	WriteBuffer: {
 		Name: "write_buffer", Unit: Bytes, Key: "ottla.write.buffer.bytes", share: new(config.MemoryWriteBuffer), kind: cache,
-		What:    "records that are in the journal, and not yet in their segments",
+		What:    "the newest records, most of which are not yet in their segments",
 		AtLimit: "further records go straight to their segments",
 	},
 	Activity: {

@@ -29,7 +29,7 @@ var ottlaKeys = []Key{
 		between(0, MaxJournalBytes), used),
 	key("ottla.write.buffer.bytes", Long, "134217728",
 		"Bytes of memory in which small appends wait before they are written to their segments. "+
-			"The journal makes them durable meanwhile. Unless this key is set, it takes at most an eighth of ottla.memory.max. 0: none.",
+			"The journal makes them durable meanwhile. It also serves the newest records to readers. Unless this key is set, it takes at most an eighth of ottla.memory.max. 0: none.",
 		atLeast(0), used),
 	key("ottla.open.files.max", Int, "0",
 		"Maximum number of open segment and index files. Beyond it appends wait until files are flushed and "+

@@ -500,6 +500,7 @@ func (l *Log) writeAt(h vfs.File, pos int64, part []record.Batch, list *batchLis
 		_, err = h.Writev(list.bufs, pos)
 	}
 	if err == nil {
+		l.dir.buffer.keep(h, pos, part)
 		return nil
 	}
 	if !vfs.IsNoSpace(err) {

@@ -21,8 +21,10 @@ import (
 //     sync.
 //  3. When the buffer gets full before that, the logs with the most waiting bytes are synced early. An
 //     append that finds no room goes to its segment.
+//  4. A small append that may not wait is written at once, and copied here for its readers. The copy is
+//     dropped when later appends follow it, or at the next sync. It needs no journal.
 //
-// The buffer is on only while the journal is in use, and while the reserve has grown by the size of
+// Appends wait only while the journal is in use, and while the reserve has grown by the size of
 // the buffer, so that the waiting bytes fit on a full disk.
 //
 // Rejected: reading the waiting bytes from the journal's file. That file bypasses the page cache, and
@@ -49,6 +51,11 @@ const (
 	// That frees only the excess and 1/freedParts of the buffer, so there is never much to write at
 	// once.
 	startEighths = 6
+	// copyEighths limits the copies, because nothing is synced early to free them.
+	copyEighths = 3
+	// keptBytes is the most that one log keeps as a copy. A reader that is further behind gets so much
+	// at once that a call for the file matters little.
+	keptBytes = 2 * maxEntryBytes
 )
 
 // newBuffer returns nil if the dir has no journal, or if bytes is less than a page.
@@ -59,7 +66,7 @@ func newBuffer(d *dir, bytes int64) *buffer {
 	return &buffer{dir: d, maxPages: bytes / pageBytes, wake: make(chan struct{}, 1)}
 }
 
-// Buffered returns the memory of the records that have not reached their segments, and its limit.
+// Buffered returns the memory that the write buffers use, and its limit.
 func (m *Manager) Buffered() (used, limit int64) {
 	for _, d := range m.dirs {
 		if b := d.buffer; b != nil {
@@ -73,14 +80,29 @@ func (m *Manager) Buffered() (used, limit int64) {
 // returns false if the caller must write them. The caller holds Log.write. b may be nil.
 func (b *buffer) hold(l *Log, h vfs.File, pos int64, batches []record.Batch) bool {
 	f, ok := h.(*bufferedFile)
-	if !ok || b == nil || !b.on.Load() || !l.mayUseJournal() {
+	if !ok || b == nil || !b.on.Load() || !l.durable() {
 		return false
 	}
-	var n int64
+	n := sizeOf(batches)
+	return n <= maxEntryBytes && f.hold(b, batches, pos, n)
+}
+
+// keep copies batches that the caller has written at pos. The caller holds Log.write. b may be nil.
+func (b *buffer) keep(h vfs.File, pos int64, batches []record.Batch) {
+	if f, ok := h.(*bufferedFile); ok && b != nil {
+		if n := sizeOf(batches); n <= maxEntryBytes {
+			f.keep(b, batches, pos, n)
+		}
+	}
+}
+
+func (b *buffer) hasRoomForCopies() bool { return 8*b.pages.Load() < copyEighths*b.maxPages }
+
+func sizeOf(batches []record.Batch) (n int64) {
 	for _, batch := range batches {
 		n += int64(len(batch))
 	}
-	return n <= maxEntryBytes && f.hold(b, batches, pos, n)
+	return n
 }
 
 // take reserves pages if there is room.

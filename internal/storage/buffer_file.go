@@ -39,6 +39,8 @@ func (b bufferedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File,
 //
 // A segment stays open while it has unsynced bytes. So Close drops waiting bytes only for a log that is
 // deleted or has failed.
+//
+// The buffer may also keep a copy of the last bytes that are written already. Only ReadAt uses that copy.
 type bufferedFile struct {
 	// file is not embedded, so that a new method of vfs.File cannot bypass the buffer unnoticed.
 	file    vfs.File
@@ -47,11 +49,9 @@ type bufferedFile struct {
 	// mu guards the remaining fields.
 	mu     sync.Mutex
 	buffer *buffer
-	// from is the position of the first waiting byte.
-	from int64
-	// to is the position after the last waiting byte. It equals from if none waits.
-	to int64
-	// pages hold the waiting bytes. The first page is for the block that contains from.
+	// The buffer has the bytes [from, to). Those below written are a copy, and the others wait.
+	from, written, to int64
+	// pages hold those bytes. The first page is for the block that contains from.
 	pages []*page
 }
 
@@ -71,7 +71,7 @@ func waitingIn(h vfs.File) (from, to int64) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.from, f.to
+	return f.written, f.to
 }
 
 // hold appends n bytes of batches at pos, the end of the file. It returns false if the buffer has no
@@ -79,15 +79,36 @@ func waitingIn(h vfs.File) (from, to int64) {
 func (f *bufferedFile) hold(b *buffer, batches []record.Batch, pos, n int64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.from == f.to {
-		f.buffer, f.from, f.to = b, pos, pos
+	first := f.written == f.to
+	if !f.add(b, batches, pos, n) {
+		return false
+	}
+	if first {
+		b.files.Add(1)
+	}
+	return true
+}
+
+// keep copies n bytes of batches that have just been written at pos, and drops older copies. The caller
+// holds Log.write.
+func (f *bufferedFile) keep(b *buffer, batches []record.Batch, pos, n int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.freeHeld(pos + n - keptBytes)
+	if b.hasRoomForCopies() && f.add(b, batches, pos, n) {
+		f.written = f.to
+	}
+}
+
+// add is hold for a caller who holds mu.
+func (f *bufferedFile) add(b *buffer, batches []record.Batch, pos, n int64) bool {
+	if f.from == f.to || f.to != pos { // the copy may lack the last write
+		f.freeHeld(f.to)
+		f.buffer, f.from, f.written, f.to = b, pos, pos, pos
 	}
 	more := int((pos+n-1)/pageBytes-f.from/pageBytes) + 1 - len(f.pages)
 	if !b.take(more) {
 		return false
-	}
-	if len(f.pages) == 0 {
-		b.files.Add(1)
 	}
 	for range more {
 		f.pages = append(f.pages, pages.Get().(*page))
@@ -106,7 +127,7 @@ func (f *bufferedFile) pageFrom(pos int64) []byte {
 	return f.pages[pos/pageBytes-f.from/pageBytes][pos%pageBytes:]
 }
 
-// pieces yields the waiting bytes from a position on. The caller holds mu.
+// pieces yields the buffer's bytes from a position on. The caller holds mu.
 func (f *bufferedFile) pieces(pos int64, yield func([]byte) bool) {
 	for pos < f.to {
 		piece := f.pageFrom(pos)
@@ -120,7 +141,7 @@ func (f *bufferedFile) pieces(pos int64, yield func([]byte) bool) {
 
 func (f *bufferedFile) ReadAt(p []byte, off int64) (int, error) {
 	f.mu.Lock()
-	if f.from == f.to || off+int64(len(p)) <= f.from {
+	if end := off + int64(len(p)); end <= f.from || f.written == f.to && (off < f.from || end > f.to) {
 		f.mu.Unlock()
 		return f.file.ReadAt(p, off)
 	}
@@ -142,7 +163,7 @@ func (f *bufferedFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// drain writes the waiting bytes of a file. Appends and reads go on meanwhile. After an error the
+// drain writes the waiting bytes of a file, and frees its pages. Appends and reads go on meanwhile. After an error the
 // bytes still wait, and the caller takes the dir offline: the journal then keeps them.
 func drain(h vfs.File) error {
 	f, ok := h.(*bufferedFile)
@@ -153,8 +174,11 @@ func drain(h vfs.File) error {
 	defer f.writing.Unlock()
 	var pieces [][]byte
 	f.mu.Lock()
-	b, from, to := f.buffer, f.from, f.to
+	b, from, to := f.buffer, f.written, f.to
 	f.pieces(from, func(piece []byte) bool { pieces = append(pieces, piece); return true })
+	if from == to {
+		f.freeHeld(to)
+	}
 	f.mu.Unlock()
 	if from == to {
 		return nil
@@ -170,37 +194,51 @@ func drain(h vfs.File) error {
 	return err
 }
 
-// free releases the waiting bytes below a position, and returns their pages to the buffer.
+// free releases the bytes below a position, and returns their pages to the buffer.
 func (f *bufferedFile) free(below int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.freeHeld(below)
+}
+
+func (f *bufferedFile) freeHeld(below int64) {
+	below = min(max(below, f.from), f.to)
 	n := len(f.pages)
 	if below < f.to {
 		n = int(below/pageBytes - f.from/pageBytes)
+	} else if f.written < f.to {
+		f.buffer.files.Add(-1)
 	}
-	f.from = min(below, f.to)
+	f.from, f.written = below, max(f.written, below)
 	if n == 0 {
 		return
 	}
 	for _, p := range f.pages[:n] {
 		pages.Put(p)
 	}
-	f.pages = slices.Clone(f.pages[n:]) // an idle file keeps no list
-	f.buffer.give(n)
-	if len(f.pages) == 0 {
-		f.buffer.files.Add(-1)
+	if f.pages = slices.Delete(f.pages, 0, n); len(f.pages) == 0 {
+		f.pages = nil // an idle file keeps no list
 	}
+	f.buffer.give(n)
+}
+
+// beforeWrite drains the file, unless the write only follows a copy.
+func (f *bufferedFile) beforeWrite(off int64) error {
+	if from, to := waitingIn(f); from == to && off >= to {
+		return nil
+	}
+	return drain(f)
 }
 
 func (f *bufferedFile) WriteAt(p []byte, off int64) (int, error) {
-	if err := drain(f); err != nil {
+	if err := f.beforeWrite(off); err != nil {
 		return 0, err
 	}
 	return f.file.WriteAt(p, off)
 }
 
 func (f *bufferedFile) Writev(bufs [][]byte, off int64) (int, error) {
-	if err := drain(f); err != nil {
+	if err := f.beforeWrite(off); err != nil {
 		return 0, err
 	}
 	return f.file.Writev(bufs, off)

@@ -81,7 +81,7 @@ func isMarked(t testing.TB, fsys vfs.FS) bool {
 }
 
 func TestBufferedFileReadsLikeAFile(t *testing.T) {
-	rng, b := rand.New(rand.NewPCG(1, 1)), &buffer{maxPages: 5}
+	rng, b := rand.New(rand.NewPCG(1, 1)), &buffer{maxPages: 12}
 	h := must(bufferedFS{vfs.NewMem()}.OpenFile("/0.log", os.O_RDWR|os.O_CREATE, 0o644))(t)
 	var want []byte
 	for range 2000 {
@@ -98,8 +98,14 @@ func TestBufferedFileReadsLikeAFile(t *testing.T) {
 			if err := h.Truncate(int64(len(want))); err != nil {
 				t.Fatal(err)
 			}
-		case n == 1 || !h.(*bufferedFile).hold(b, []record.Batch{next[:1], next[1:]}, int64(len(want)), int64(len(next))):
+		case n == 1 && len(want) > 0:
+			at := max(len(want)-len(next), 0)
+			must(h.WriteAt(next[:copy(want[at:], next)], int64(at)))(t)
+		case n < 8 || !h.(*bufferedFile).hold(b, []record.Batch{next[:1], next[1:]}, int64(len(want)), int64(len(next))):
 			must(h.WriteAt(next, int64(len(want))))(t)
+			if n != 2 {
+				b.keep(h, int64(len(want)), []record.Batch{next})
+			}
 			fallthrough
 		default:
 			want = append(want, next...)
@@ -111,6 +117,9 @@ func TestBufferedFileReadsLikeAFile(t *testing.T) {
 		}
 		if size := must(h.Size())(t); size != int64(len(want)) || b.pages.Load() != int64(len(h.(*bufferedFile).pages)) {
 			t.Fatalf("the size is %d of %d, with %d pages", size, len(want), b.pages.Load())
+		}
+		if from, to := waitingIn(h); from < to != (b.files.Load() == 1) || b.files.Load() < 0 {
+			t.Fatalf("the bytes from %d to %d wait, and %d files are counted", from, to, b.files.Load())
 		}
 	}
 	if err := h.Close(); err != nil || b.pages.Load() != 0 {
@@ -145,6 +154,28 @@ func TestSmallAppendsReachTheirSegmentsAtTheCheckpoint(t *testing.T) {
 		}
 		r.afterCrash(0).want(2, "first", "a", "b")
 	}
+}
+
+func TestCopiesOfWrittenAppendsAreLimited(t *testing.T) {
+	const pages, logs = 200, 4
+	r, value := newBufferRig(t, logs, pages), strings.Repeat("x", 1000)
+	fill := func(p int) int64 {
+		for range 2 * keptBytes / len(value) {
+			r.append(p, value)
+		}
+		used, _ := r.m.Buffered()
+		return used
+	}
+	if used := fill(0); used < keptBytes || used > keptBytes+pageBytes {
+		t.Errorf("one log keeps %d bytes", used)
+	}
+	if used := max(fill(1), fill(2), fill(3)); used > pages*pageBytes*copyEighths/8+pageBytes {
+		t.Errorf("all logs keep %d bytes", used)
+	}
+	for p := range logs {
+		r.must(r.log(p).Flush())
+	}
+	r.wantPages(0)
 }
 
 func TestKillLosesNothingThatIsAcknowledgedBeforeAFlush(t *testing.T) {

@@ -50,9 +50,10 @@ func durableOf(logs []*Log) (durable []*Log) {
 	return durable
 }
 
-// mayUseJournal tells whether flushes of the log may use the journal. Only a topic with fsync durability
-// may. So a node in page-cache mode has no journal until a topic asks for fsync.
-func (l *Log) mayUseJournal() bool { return l.config.Load().Durable(l.env.durable) }
+// mayUseJournal tells whether the next flush of the log may use the journal. It may if an acknowledgement
+// waits for it. So a node in page-cache mode has no journal until it has transactions, or a topic asks for
+// fsync. The caller holds mu.
+func (l *Log) mayUseJournal() bool { return l.durable() || l.markerUnflushed() }
 
 // MakeDurable flushes the records that logs of a Manager got before their config became durable. It
 // uses one round for each dir. A dir that fails goes offline.

@@ -35,3 +35,25 @@ func TestMakeDurableAfterFailedSync(t *testing.T) {
 		t.Errorf("the log ends at %d and has the damage %v", l.EndOffset(), l.Damaged())
 	}
 }
+
+// A sync of the segment takes two writes in a row, so transactions would be slower than with fsync.
+func TestMarkerInPageCacheModeIsFlushedByTheJournal(t *testing.T) {
+	pageCache := func(o *Options) { o.Durability = config.PageCache }
+	for name, next := range map[string]func(*journalRig){
+		"nothing": func(*journalRig) {},
+		"a roll":  func(r *journalRig) { must(r.log(0).Roll())(t); r.append(0, "later") },
+	} {
+		r := newJournalRig(t, 1, pageCache)
+		must(r.log(0).AppendAsLeader(batch(t, 1, txn(1, 0), "a"), AppendOptions{Origin: record.Coordinator}))(t)
+		producer := record.BuilderOptions{Producer: &record.ProducerInfo{ID: 1, BaseSequence: record.NoSequence}}
+		marker := must(record.EndTxnBatch(producer, 0, record.EndTxnMarker{Commit: true, CoordinatorEpoch: 1}))(t)
+		must(r.log(0).AppendAsLeader(marker, AppendOptions{Origin: record.Coordinator}))(t)
+		if r.round(); !r.log(0).needsJournal() {
+			t.Fatal("the round has synced the segment")
+		}
+		next(r)
+		if l := r.powerLoss(pageCache).log(0); l.EndOffset() < 3 || len(l.Damaged()) > 0 {
+			t.Errorf("after %s, the log ends at %d and has the damage %v", name, l.EndOffset(), l.Damaged())
+		}
+	}
+}

@@ -41,13 +41,11 @@ func (l *Log) syncedOffset() int64 {
 // Flush makes all records durable that were appended before the call, and notifies
 // the function of NotifyFlushed. If a flush fails, the dir goes offline: the kernel
 // may have dropped the data that it could not write, so a flush is never retried.
-func (l *Log) Flush() error { return l.flush(true) }
-
-func (l *Log) flush(tell bool) error {
+func (l *Log) Flush() error {
 	l.flushing.Lock()
 	err := l.syncFiles()
 	l.flushing.Unlock()
-	if err == nil && tell {
+	if err == nil {
 		l.reportFlushed()
 	}
 	return err

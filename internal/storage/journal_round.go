@@ -117,7 +117,7 @@ func (l *Log) reportIfFlushed() bool {
 // beginJournalJob locks a log for an entry of the journal. It returns false if the log has more to
 // flush than the end of its active segment, or if its flushing is taken.
 func (l *Log) beginJournalJob() (journalJob, bool) {
-	if !l.mayUseJournal() || !l.flushing.TryLock() {
+	if !l.flushing.TryLock() {
 		return journalJob{}, false
 	}
 	l.mu.Lock()
@@ -125,7 +125,7 @@ func (l *Log) beginJournalJob() (journalJob, bool) {
 	s := l.active()
 	from := max(s.synced, s.journaledTo)
 	bytes := s.size - from
-	if l.durableUpToActive() && s.size > s.synced {
+	if l.mayUseJournal() && l.durableUpToActive() && s.size > s.synced {
 		if file := s.file.TryAcquire(); file != nil {
 			entry := logfile.JournalEntry{PartitionKey: l.key(), TopicID: l.tp.TopicID, Segment: s.base, Pos: from}
 			return journalJob{log: l, segment: s, file: file, entry: entry, bytes: int(bytes), end: l.end}, true

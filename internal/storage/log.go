@@ -279,11 +279,11 @@ func (l *Log) Delay() config.Delay { return l.config.Load().Delay }
 // whose config was set here, or at Create, is compacted.
 func (l *Log) UpdateConfig(c config.Topic) {
 	l.mu.Lock()
-	usedJournal := l.mayUseJournal()
+	wasDurable := l.durable()
 	l.setConfig(c)
 	l.configured = true
 	l.mu.Unlock()
-	if usedJournal && !l.mayUseJournal() && l.dir.buffer != nil {
+	if wasDurable && !l.durable() && l.dir.buffer != nil {
 		l.drainActive() // the log's records now count without a flush, so none may wait in the buffer
 	}
 }

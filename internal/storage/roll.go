@@ -175,20 +175,20 @@ func (l *Log) roll(base int64, c *config.Topic) (*segment, error) {
 // syncBeforeRoll makes the active segment durable before a roll. In page-cache mode, it mostly syncs only the
 // segment's name.
 func (l *Log) syncBeforeRoll(old *segment, c *config.Topic) error {
+	l.flushing.Lock() // no round makes an entry in the journal meanwhile
+	defer l.flushing.Unlock()
 	// A recovery assumes the node's durability mode, and replays the journal only into the last
 	// segment. Both need this segment to be synced.
-	if l.durable() || l.env.durable || c.Compact || l.needsJournal() {
+	if l.needsFlush() || l.env.durable || c.Compact || l.needsJournal() {
 		l.mu.Lock()
 		dirty := old.size > old.synced || l.names != l.flushState.namesSynced // a truncation syncs no name
 		l.mu.Unlock()
 		if dirty {
 			l.dir.count(iosched.Roll, []*Log{l})
-			return l.flush(false)
+			return l.syncFiles()
 		}
 		return nil
 	}
-	l.flushing.Lock()
-	defer l.flushing.Unlock()
 	job, err := l.capture()
 	if err != nil {
 		return err

@@ -567,9 +567,9 @@ func (w *world) closeAndOpen() {
 // kill ends the process without a close. The page cache survives, and the buffer does not.
 func (w *world) kill() {
 	w.doing = "kill"
-	waiting, _ := w.m.Buffered()
+	waiting := slices.ContainsFunc(w.m.dirs, func(d *dir) bool { return d.buffer != nil && d.buffer.files.Load() > 0 })
 	w.m.abandon()
-	if waiting > 0 && !isMarked(w.t, w.mem) {
+	if waiting && !isMarked(w.t, w.mem) {
 		w.fatal("Kafka would open the incomplete segments")
 	}
 	before := map[*model]model{}
@@ -583,7 +583,7 @@ func (w *world) kill() {
 	for p, was := range before {
 		switch {
 		case p.end == was.end:
-		case waiting == 0 || p.end < max(was.durable, was.written):
+		case !waiting || p.end < max(was.durable, was.written):
 			w.fatal("partition %d ends at %d, not at %d", p.tp.Partition, p.end, was.end)
 		default:
 			p.cut(p.end)

@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -175,11 +173,14 @@ func writeBuffer(s *shell, _ *manifest) {
 	storeTopics(s)
 	s.must(fmt.Sprint("topic create busy -p ", bufferedPages))
 	check(s.t, eventually(func() error { // the buffer turns on after some flushes
+		segment := filepath.Join(dir, "busy-0", "00000000000000000000.log")
+		before, _ := os.ReadFile(segment) // the first record makes the file
 		s.must("early | produce busy -p 0")
-		if _, metrics := s.request(http.MethodGet, "/metrics"); !regexp.MustCompile(`used\S*"write_buffer"\S* [1-9]`).MatchString(metrics) {
-			return errors.New("the buffer is empty")
+		after, err := os.ReadFile(segment)
+		if len(after) > len(before) {
+			return errors.New("no record waits in the buffer")
 		}
-		return nil
+		return err
 	}))
 	for p := range bufferedPages {
 		s.must(fmt.Sprint(bufferedValue(p), " | produce busy -p ", p))
