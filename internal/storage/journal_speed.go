@@ -15,6 +15,8 @@ type journalSpeed struct {
 	frame, sync usualTime
 	// rounds counts those of one log since the last trial.
 	rounds int
+	// behind counts the rounds in a row, up to minBehind, in which the journal has seemed slower.
+	behind int
 }
 
 // usualTime follows a rise slowly, so that a stall of the disk decides nothing.
@@ -28,6 +30,8 @@ const (
 	minSamples = 32
 	// Less than minGain cannot be told from the noise of a busy CPU.
 	minGain = 100 * time.Microsecond
+	// minBehind outlasts a busy moment of the CPU or the disk. A file system that is slower stays so.
+	minBehind = 512
 	// Trials of syncs are so rare that they stay out of the slowest thousandth of the rounds.
 	roundsPerFrameTrial, roundsPerSyncTrial = 128, 2048
 )
@@ -62,7 +66,12 @@ func (s *journalSpeed) prefersSync(unsynced int64) bool {
 	if s.frame.samples < minSamples {
 		return false
 	}
-	sooner := s.sync.samples == minSamples && s.sync.time < min(s.frame.time*4/5, s.frame.time-minGain)
+	if s.sync.samples == minSamples && s.sync.time < min(s.frame.time*4/5, s.frame.time-minGain) {
+		s.behind = min(s.behind+1, minBehind)
+	} else {
+		s.behind = 0
+	}
+	sooner := s.behind == minBehind
 	s.rounds++
 	if sooner && s.rounds >= roundsPerFrameTrial || s.rounds >= roundsPerSyncTrial && unsynced <= maxEntryBytes {
 		s.rounds = 0

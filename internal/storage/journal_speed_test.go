@@ -44,3 +44,17 @@ func TestOneLogTakesTheWayThatIsSooner(t *testing.T) {
 		}
 	}
 }
+
+// A sync blocks a thread, so it costs more CPU. Frames are then only tried, and their time recovers slowly.
+func TestShortDelayOfFramesCausesNoSyncs(t *testing.T) {
+	var s journalSpeed
+	for range minSamples {
+		s.syncedLog(time.Millisecond)
+	}
+	for round := range roundsPerSyncTrial - 1 {
+		if s.prefersSync(0) {
+			t.Fatalf("round %d is synced", round)
+		}
+		s.wroteFrame(time.Duration(500+round/200%2*5000) * time.Microsecond)
+	}
+}
