@@ -40,6 +40,8 @@ type Env struct {
 	Access func(name string, write bool) error
 	// DiskWork returns the counter of the disk with a log dir, or nil if that has none. It may be nil.
 	DiskWork func(dir string) vfs.WorkCounter
+	// Polls lets goroutines wait for each other in Go's poller, which virtual time does not allow.
+	Polls bool
 	// WorkDir is the folder in which the relative paths of FS begin, or empty if unknown.
 	WorkDir string
 	// Bucket, if set, replaces the store that ottla.bucket.url names.
@@ -94,6 +96,7 @@ func OS(log *slog.Logger) Env {
 		Hostname:  os.Hostname,
 		Suspended: suspended,
 		DiskWork:  vfs.DiskWork,
+		Polls:     true,
 		Seed:      binary.LittleEndian.Uint64(seed[:]),
 		Log:       log,
 	}

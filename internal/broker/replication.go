@@ -25,7 +25,7 @@ func (n *Node) openReplicas() {
 		},
 		KafkaLeads: n.transport.KafkaLeads,
 		AssignDir:  n.assignDir, Storage: n.storage, Elapsed: n.clock.Elapsed, Metrics: &n.metrics.Replication, Log: n.env.Log,
-		Repaired: n.repairs.Note,
+		Repaired: n.repairs.Note, Polls: n.env.Polls,
 	})
 	n.replicas = replica.NewManager(replica.Options{
 		NodeID: n.static.NodeID, Storage: n.storage, Durability: n.static.Ottla.Durability, TopicConfig: n.topicConfig, Pause: n.pauseDisputed,

@@ -197,7 +197,7 @@ func (n *Node) openStorage(ctx context.Context) (err error) {
 	defaults.Delete = false // a log has no retention until the metadata gives it its topic's
 	openFiles, openFilesLimit := openFiles(int(n.static.Ottla.OpenFilesMax))
 	n.storage, err = storage.OpenManager(ctx, storage.Options{
-		FS: n.env.FS, DiskWork: n.env.DiskWork, Dirs: n.static.LogDirs, Now: n.wall.Now, Expiry: n.expiry,
+		FS: n.env.FS, DiskWork: n.env.DiskWork, Polls: n.env.Polls, Dirs: n.static.LogDirs, Now: n.wall.Now, Expiry: n.expiry,
 		Log: n.env.Log, Codecs: n.codecs, Seed: n.env.random("storage").Uint64(),
 		NodeID: n.static.NodeID, ClusterID: n.clusterID, MetadataDir: n.static.MetadataLogDir,
 		Durability: n.static.Ottla.Durability, FlushMethod: n.static.Ottla.FlushMethod, JournalBytes: int64(n.static.Ottla.JournalBytes),

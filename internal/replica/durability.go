@@ -3,7 +3,6 @@ package replica
 import (
 	"ottla/internal/config"
 	"ottla/internal/storage"
-	"ottla/internal/xsync"
 )
 
 // setDurability sets durable from a config that the log has already got. Called with mu held.
@@ -16,7 +15,7 @@ func (p *Partition) setDurability(c *config.Topic) {
 	if p.role.is(leading) {
 		p.counting = max(p.counting, p.Log().EndOffset())
 	} else if p.follower != nil {
-		xsync.Signal(p.follower.flushed)
+		p.follower.signalFlush()
 	}
 }
 

@@ -25,8 +25,8 @@ type Follower struct {
 	// committed is the leader's high watermark in the last response.
 	committed int64
 	lag       atomic.Int64
-	// flushed is the channel of SignalFlushes, or nil. It is guarded by Partition.mu.
-	flushed chan<- struct{}
+	// flushed is the function of SignalFlushes, or nil. It is guarded by Partition.mu.
+	flushed func()
 }
 
 // Follower returns the current follower; nil if this node leads, if nobody does,
@@ -122,11 +122,18 @@ func (f *Follower) Stored(end int64) (offset int64, ok bool) {
 	return end, p.follower == f
 }
 
-// SignalFlushes has each flush of the log signal c, until the epoch ends.
-func (f *Follower) SignalFlushes(c chan<- struct{}) {
+// SignalFlushes has each flush of the log call signal, until the epoch ends. signal must not block.
+func (f *Follower) SignalFlushes(signal func()) {
 	f.Partition.mu.Lock()
 	defer f.Partition.mu.Unlock()
-	f.flushed = c
+	f.flushed = signal
+}
+
+// signalFlush is called with Partition.mu held. f may be nil.
+func (f *Follower) signalFlush() {
+	if f != nil && f.flushed != nil {
+		f.flushed()
+	}
 }
 
 // MustFlush tells whether Position would wait for a flush.

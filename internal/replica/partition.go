@@ -10,7 +10,6 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
 	"ottla/internal/storage"
-	"ottla/internal/xsync"
 )
 
 // Partition is this node's replica of one partition: the log and the
@@ -288,9 +287,7 @@ func (p *Partition) flushed(int64) {
 	if p.durable.Load() {
 		p.counting = max(p.counting, p.Log().FlushedOffset())
 	}
-	if p.follower != nil {
-		xsync.Signal(p.follower.flushed)
-	}
+	p.follower.signalFlush()
 	p.mu.Unlock()
 	p.advance()
 }

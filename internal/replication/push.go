@@ -1,9 +1,6 @@
 package replication
 
-import (
-	"ottla/internal/replica"
-	"ottla/internal/xsync"
-)
+import "ottla/internal/replica"
 
 // A leader pushes records to a follower that keeps up, so that the follower sends only its reports:
 //
@@ -76,6 +73,6 @@ func (f *fetcher) pushedTo(c *cursor, at replica.Position) {
 	c.told.Offset, c.told.LastEpoch = at.Offset, at.LastEpoch
 	f.ahead.add(c)
 	if !c.MustFlush() { // so no flush will cause the report
-		xsync.Signal(f.ahead.flushed)
+		f.ahead.flushed.Ring()
 	}
 }

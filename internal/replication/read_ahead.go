@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"ottla/internal/bell"
 	"ottla/internal/interbroker"
 	"ottla/internal/protocol"
 	"ottla/internal/xsync"
@@ -25,8 +26,8 @@ import (
 type readAhead struct {
 	// allowed is true if the leader of the current connection has agreed. It belongs to the fetcher's goroutine.
 	allowed bool
-	// flushed is signaled after a flush of any log of the fetcher.
-	flushed chan struct{}
+	// flushed rings after a flush of any log of the fetcher.
+	flushed bell.Bell
 	// waits is true while unreported is not empty.
 	waits atomic.Bool
 
@@ -54,6 +55,7 @@ func (a *readAhead) start(ctx context.Context, conn *interbroker.Conn) (stop fun
 	return func() {
 		cancel()
 		conn.Close()
+		a.flushed.Ring()
 		running.Wait()
 		a.remove(func(*cursor) bool { return true }) // a new session begins with flushed logs
 	}
@@ -61,13 +63,8 @@ func (a *readAhead) start(ctx context.Context, conn *interbroker.Conn) (stop fun
 
 // run sends reports until ctx is done. An error closes the connection, so the fetcher notices it too.
 func (a *readAhead) run(ctx context.Context, conn *interbroker.Conn) {
-	for {
-		select {
-		case <-a.flushed:
-			_ = a.send(ctx, conn)
-		case <-ctx.Done():
-			return
-		}
+	for a.flushed.Wait(); ctx.Err() == nil; a.flushed.Wait() {
+		_ = a.send(ctx, conn)
 	}
 }
 
@@ -86,7 +83,7 @@ func (a *readAhead) send(ctx context.Context, conn *interbroker.Conn) error {
 // reportOn adds a partition to the report if it has news, and tells whether that is its last report.
 func (a *readAhead) reportOn(c *cursor) (done bool) {
 	if len(a.report) >= maxReportBytes {
-		xsync.Signal(a.flushed) // for the next report
+		a.flushed.Ring() // for the next report
 		return false
 	}
 	stored, ok := c.Stored(c.told.Offset)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/bell"
 	"ottla/internal/config"
 	"ottla/internal/interbroker"
 	"ottla/internal/iosched"
@@ -42,6 +43,8 @@ type Options struct {
 	Storage   *storage.Manager
 	// Elapsed is a monotonic clock that stands still while the process does.
 	Elapsed func() time.Duration
+	// Polls lets goroutines wait in Go's poller (package bell).
+	Polls   bool
 	Metrics *metrics.Replication
 	Log     *slog.Logger
 	// Repaired is told of each damaged file whose records were copied from another replica. It may be nil.
@@ -121,7 +124,7 @@ func (s *Service) RoleChanged(p *replica.Partition) {
 		c := newCursor(follower)
 		c.fetcher = s.fetcherOf(c)
 		c.fetcher.partitions++
-		follower.SignalFlushes(c.fetcher.ahead.flushed)
+		follower.SignalFlushes(c.fetcher.ahead.flushed.Ring)
 		c.fetcher.notify(change{cursor: c})
 		s.assigned[p] = c
 	}
@@ -145,7 +148,7 @@ func (s *Service) fetcherOf(c *cursor) *fetcher {
 	if f == nil {
 		ctx, stop := context.WithCancel(s.ctx)
 		f = &fetcher{forgotten: map[key]bool{}, service: s, route: r, stop: stop, wake: make(chan struct{}, 1), cursors: map[key]*cursor{}}
-		f.ahead.flushed = make(chan struct{}, 1)
+		f.ahead.flushed = bell.New(s.o.Polls)
 		s.fetchers[r] = f
 		s.running.Go(func() { f.run(ctx) })
 	}

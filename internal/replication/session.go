@@ -79,7 +79,7 @@ func (f *fetcher) notify(c change) {
 	// cause another attempt to connect.
 	f.changes = append(f.changes, c)
 	if c.ended {
-		xsync.Signal(f.ahead.flushed) // no flush will take it off the list
+		f.ahead.flushed.Ring() // no flush will take it off the list
 	} else {
 		xsync.Signal(f.wake)
 	}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/bell"
 	"ottla/internal/config"
 	"ottla/internal/iosched"
 	"ottla/internal/vfs"
@@ -68,6 +69,8 @@ type flusher struct {
 	turnTaken bool
 	// writing is the number of rounds that have passed their turn, and wait for their frames.
 	writing int
+	// rests is true while the first goroutine waits for bell. It is false until the flusher has started.
+	rests bool
 	// timer wakes a goroutine when the disk can spare a further write. It is nil until it is needed.
 	timer *time.Timer
 	// taken is the number of logs that rounds have taken, and that no other round may take yet.
@@ -94,6 +97,8 @@ type flusher struct {
 	// ended is true once the flusher stops. Nobody waits for a round from then on.
 	ended bool
 
+	// bell wakes the first goroutine, and wake any other.
+	bell    bell.Bell
 	wake    chan struct{}
 	stop    chan struct{}
 	running sync.WaitGroup
@@ -138,7 +143,9 @@ func (f *flusher) syncers() []*vfs.Syncer {
 // start starts the flushing, which continues until end.
 func (f *flusher) start() {
 	f.started.Store(true)
-	for range iosched.MaxOverlap {
+	f.bell = bell.New(f.dir.manager.options.Polls)
+	f.running.Go(f.workAtBell)
+	for range iosched.MaxOverlap - 1 {
 		r := new(runningRound)
 		f.onSignal(f.wake, func() { f.work(r) })
 	}
@@ -166,6 +173,7 @@ func (f *flusher) end() {
 	close(f.stop)
 	f.mu.Lock()
 	f.ended = true
+	f.ring()
 	f.mu.Unlock()
 	f.settled.Broadcast() // first: background work may wait for a round
 	f.running.Wait()

@@ -16,6 +16,34 @@ func (f *flusher) work(r *runningRound) {
 	}
 }
 
+// workAtBell is the first goroutine. It does all rounds while the load is light, mostly on the thread of the appends.
+func (f *flusher) workAtBell() {
+	defer f.bell.Close()
+	for r := new(runningRound); ; {
+		f.work(r)
+		f.mu.Lock()
+		ended, rests := f.ended, !f.due()
+		f.rests = rests
+		f.mu.Unlock()
+		if ended {
+			return
+		}
+		if rests {
+			f.bell.Wait()
+		}
+	}
+}
+
+// ring wakes the first goroutine, and tells whether that was resting. The caller holds mu.
+func (f *flusher) ring() bool {
+	if !f.rests {
+		return false
+	}
+	f.rests = false
+	f.bell.Ring()
+	return true
+}
+
 func (f *flusher) takeTurn() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -26,9 +54,10 @@ func (f *flusher) takeTurn() bool {
 	return true
 }
 
-// schedule wakes a goroutine if a round is due. The caller holds mu.
+// schedule wakes a goroutine if a round is due. After large appends more are likely to follow, so their
+// round gets a thread of its own. The caller holds mu.
 func (f *flusher) schedule() {
-	if f.due() {
+	if f.due() && (f.unflushed > maxEntryBytes || !f.ring()) {
 		xsync.Signal(f.wake)
 	}
 }

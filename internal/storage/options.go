@@ -75,6 +75,8 @@ type Options struct {
 	ReserveBytes int64
 	// DiskLimits are ottla.disk.operations.per.second and ottla.disk.bytes.per.second, for each disk.
 	DiskLimits iosched.Limits
+	// Polls lets goroutines wait in Go's poller (package bell).
+	Polls bool
 	// Copiers is the number of goroutines that may copy batches into one frame of a journal. 0 is like 1.
 	Copiers int
 	// ScrubInterval is ottla.scrub.interval.ms; 0: nothing is verified in the background.
