@@ -25,7 +25,8 @@ func TestNoRingIsLost(t *testing.T) {
 		for range rounds {
 			sent++
 			there.Ring()
-			if back.Wait(); received != sent {
+			back.Wait()
+			if received != sent {
 				t.Fatalf("a wait has ended in round %d without a ring", sent)
 			}
 		}

@@ -48,7 +48,8 @@ func TestMarkerInPageCacheModeIsFlushedByTheJournal(t *testing.T) {
 		producer := record.BuilderOptions{Producer: &record.ProducerInfo{ID: 1, BaseSequence: record.NoSequence}}
 		marker := must(record.EndTxnBatch(producer, 0, record.EndTxnMarker{Commit: true, CoordinatorEpoch: 1}))(t)
 		must(r.log(0).AppendAsLeader(marker, AppendOptions{Origin: record.Coordinator}))(t)
-		if r.round(); !r.log(0).needsJournal() {
+		r.round()
+		if !r.log(0).needsJournal() {
 			t.Fatal("the round has synced the segment")
 		}
 		next(r)
