@@ -104,7 +104,7 @@ var (
 		"Start the other replicas. If that does not help, put the files back, or see what `ottla cluster elect --unclean` would lose. See [a replica that lacks its end](replication.md#a-replica-that-lacks-its-end).")
 	RecordsTruncated = Define(OfNode, "records_truncated",
 		"Within the last day, a follower has truncated records that may have been acknowledged, because a new leader lacks them.",
-		"Print the `.cut` files with `ottla storage dump`, and produce again what you need. See [truncated records](replication.md#truncated-records).")
+		"Print the `.cut` files with `ottla storage dump`, and produce again what you need. The files can also have records that a producer has repeated itself, or has aborted. See [truncated records](replication.md#truncated-records).")
 	JournalKept = Define(OfNode, "journal_kept",
 		"A journal contains records that may be missing from their partitions.",
 		"Print the journal with `ottla storage dump`, produce the missing records again, and move the file away.")

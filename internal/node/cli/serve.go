@@ -82,7 +82,7 @@ On SIGQUIT, the node writes the stacks of all goroutines to standard error and c
 				}
 			}
 			if err := syncDirs(vfs.OS{}, cfg); err != nil {
-				app.Notef("ottla: if the data was just copied, run sync: %v", err)
+				app.Notef("ottla: cannot flush the data folders: %v. Check their disks. If the data was just copied, run sync", err)
 			}
 			return f.run(cmd.Context(), app, cfg)
 		},
