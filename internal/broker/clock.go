@@ -59,7 +59,7 @@ func (c *clock) Elapsed() time.Duration {
 
 // pausedWithin tells whether a pause ended less than d ago.
 func (c *clock) pausedWithin(d time.Duration) bool {
-	c.look()
+	c.Elapsed() // notices a pause that has just ended
 	return c.paused.Load() > 0 && c.elapsed()-time.Duration(c.resumed.Load()) < d
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -31,7 +32,7 @@ func (n *Node) openReplicas() {
 		NodeID: n.static.NodeID, Storage: n.storage, Durability: n.static.Ottla.Durability, TopicConfig: n.topicConfig, Pause: n.pauseDisputed,
 		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs, ChooseDir: n.dirOfMove, SetBack: n.setBack.Load,
 		Repairs: n.repairs, ComparesLogs: n.comparesLogs, Truncated: n.recordTruncation,
-		DefaultMinISR: n.defaultMinISR, NoController: n.noController,
+		DefaultMinISR: n.defaultMinISR, NoController: n.noController, MayBeReplaced: n.mayBeReplaced,
 		StoppedCleanly: func() bool { return n.previousEpoch > epochAfterLoss && !n.setBack.Load() },
 	})
 	n.replicas.Hold(n.static.HeldTopics)
@@ -45,6 +46,9 @@ func (n *Node) defaultMinISR(topic string) bool { return n.controller.Image().Ha
 func (n *Node) noController() bool {
 	return int64(n.env.Elapsed()) >= n.sessionEnd.Load() || n.transport.MajorityEnded()
 }
+
+// mayBeReplaced is replica.Options.MayBeReplaced. It ends in time, because a cluster without a controller replaces nobody.
+func (n *Node) mayBeReplaced() bool { return n.clock.pausedWithin(10*time.Second) && n.outdated() }
 
 // comparesLogs is replica.Options.ComparesLogs.
 func (n *Node) comparesLogs(img *metadata.Image, p *metadata.Partition, uncleanElections bool) bool {

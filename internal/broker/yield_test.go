@@ -271,3 +271,20 @@ func TestFollowerThatStopsWithoutAPromisedRecordIsNotEligible(t *testing.T) {
 		})
 	}
 }
+
+// The requests of the whole pause wait in its sockets, and it may read them before it learns of its successor.
+func TestLeaderMakesNoPromiseRightAfterAPause(t *testing.T) {
+	t.Parallel()
+	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
+		promises := func() bool { return r.on(1).Promise(storage.Appended{LeaderEpoch: r.state().LeaderEpoch}) }
+		r.write("a")
+		r.world(1).paused.Add(int64(time.Minute))
+		if promises() {
+			t.Error("the leader has not heard from the controller since its pause")
+		}
+		r.letPass(5 * time.Second)
+		if !promises() {
+			t.Error("the leader has heard from the controller")
+		}
+	})
+}

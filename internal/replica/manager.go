@@ -59,6 +59,8 @@ type Options struct {
 	// the ISR cannot be changed now. They must not wait. Either both are nil, or neither is.
 	DefaultMinISR func(topic string) bool
 	NoController  func() bool
+	// MayBeReplaced tells whether the process has been paused, and does not know yet what it still leads. It may be nil.
+	MayBeReplaced func() bool
 	// Truncated is told of removed records that may have been acknowledged with acks=1. It may be nil.
 	Truncated func(facts.Offsets)
 	// Replicator talks to the other nodes; nil: there are none.

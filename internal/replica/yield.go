@@ -26,7 +26,8 @@ import (
 // and they wait for its return.
 //
 // A leader yields when its broker stops, when the controller has given notice, and when its own proposal
-// may end its leadership.
+// may end its leadership. After a pause of its process it makes no promise either, until it has heard from
+// the controller.
 //
 // Rejected: letting the new leader fetch the old one's last records. The partition would have no leader
 // meanwhile, and the old leader could neither stop nor delete its log.
@@ -42,9 +43,10 @@ const (
 // Promise must precede the answer to a producer with acks=1. If it returns false, the producer must wait
 // with a Pending.
 func (p *Partition) Promise(a storage.Appended) bool {
+	doubts := p.options.MayBeReplaced != nil && p.options.MayBeReplaced()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.role.is(leading) || a.LeaderEpoch < p.state.ledSince || len(p.followers) > 0 && (p.yields() || p.mayBePassedOver()) {
+	if !p.role.is(leading) || a.LeaderEpoch < p.state.ledSince || len(p.followers) > 0 && (doubts || p.yields() || p.mayBePassedOver()) {
 		return false
 	}
 	p.promised = max(p.promised, a.LastOffset+1)
