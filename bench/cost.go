@@ -29,8 +29,8 @@ func costCases(d time.Duration) []*testCase {
 		}
 	}
 	for _, c := range list {
-		// An idle node leaves its journal and its write buffer.
-		c.leadIn = []string{"e2e", "lead-in", "--rate", "200", "--duration", "1200ms"}
+		// An idle node leaves its journal and its write buffer. A cold Kafka can need seconds for its first record.
+		c.leadIn = []string{"e2e", "lead-in", "--rate", "200", "--records", "240", "--duration", "0"}
 	}
 	return list
 }
@@ -50,7 +50,7 @@ var events = []struct{ row, names string }{
 func countsCase(d time.Duration) *testCase {
 	c := &testCase{
 		name: "cluster-counts", about: "three nodes, from producer to consumer, 200 records/s", cluster: true, counted: true,
-		set: replicas(clusterNodes), load: []string{"e2e", "counts", "--rate", "200", "--duration", d.String()},
+		set: replicas(clusterNodes), load: []string{"e2e", "counts", "--rate", "200", "--records", strconv.Itoa(int(200*d.Seconds()) + 1), "--duration", "0"},
 	}
 	for _, e := range events {
 		c.metrics = append(c.metrics, metric{name: e.row + "/record", of: func(s sample) float64 { return sumOfEvents(s.perf, e.names) / s.Records }})
