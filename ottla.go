@@ -80,6 +80,7 @@ func start(ctx context.Context, c Config) (*broker.Node, error) {
 		log = slog.New(slog.DiscardHandler)
 	}
 	env := broker.OS(log)
+	env.Polls = false // a test may run the node in virtual time
 	if c.Listen != nil {
 		env.Listen = c.Listen
 	}
