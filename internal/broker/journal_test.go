@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/budgets"
 	"ottla/internal/storage/logfile"
 )
 
@@ -110,7 +109,9 @@ func TestKilledBrokersKeepTheRecordsOfTheirBuffers(t *testing.T) {
 	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		buffers := func(id int32) bool {
-			return slices.ContainsFunc(r.nodes[id].budgets.Read(), func(s budgets.Status) bool { return s.Budget == budgets.WriteBuffer && s.Used > 0 })
+			segment, err := r.world(id).mem.Stat("/data/t-0/" + logfile.SegmentName(0, logfile.LogSuffix))
+			r.world(id).must(err)
+			return segment.Size() < r.on(id).Log().Size()
 		}
 		r.await("records in all buffers", func() bool {
 			r.write(fmt.Sprint(len(r.written)))
