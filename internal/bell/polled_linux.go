@@ -21,19 +21,30 @@ type polled struct {
 }
 
 func newPolled() (Bell, error) {
-	fd, err := unix.Eventfd(0, unix.EFD_NONBLOCK|unix.EFD_CLOEXEC)
+	file, raw, err := NewEventFD()
 	if err != nil {
 		return nil, err
 	}
-	b := &polled{file: os.NewFile(uintptr(fd), "bell")}
+	b := &polled{file: file, raw: raw}
 	b.heard = b.hear
-	if b.raw, err = b.file.SyscallConn(); err == nil {
-		err = b.file.SetDeadline(time.Time{}) // fails unless the poller has taken the file
+	return b, nil
+}
+
+// NewEventFD returns an eventfd that is in Go's poller. A Read of the connection waits until the eventfd changes.
+func NewEventFD() (*os.File, syscall.RawConn, error) {
+	fd, err := unix.Eventfd(0, unix.EFD_NONBLOCK|unix.EFD_CLOEXEC)
+	if err != nil {
+		return nil, nil, err
+	}
+	file := os.NewFile(uintptr(fd), "eventfd")
+	raw, err := file.SyscallConn()
+	if err == nil {
+		err = file.SetDeadline(time.Time{}) // fails unless the poller has taken the file
 	}
 	if err != nil {
-		return nil, errors.Join(err, b.file.Close())
+		return nil, nil, errors.Join(err, file.Close())
 	}
-	return b, nil
+	return file, raw, nil
 }
 
 func (b *polled) Ring() {

@@ -2,15 +2,15 @@ package vfs
 
 import (
 	"errors"
-	"os"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"syscall"
-	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"ottla/internal/bell"
 )
 
 // aio runs one write at a time by Linux's asynchronous I/O, and waits for it in Go's poller. While a thread
@@ -96,18 +96,12 @@ func takeAIO() *aio {
 }
 
 func newAIO() (*aio, error) {
-	fd, err := unix.Eventfd(0, unix.EFD_NONBLOCK|unix.EFD_CLOEXEC)
+	file, ended, err := bell.NewEventFD()
 	if err != nil {
 		return nil, err
 	}
-	a, file := &aio{request: new(aioRequest)}, os.NewFile(uintptr(fd), "aio")
+	a := &aio{request: new(aioRequest), ended: ended}
 	a.try = a.submitOrCollect
-	if a.ended, err = file.SyscallConn(); err == nil {
-		err = file.SetDeadline(time.Time{}) // fails unless the poller has taken the file
-	}
-	if err != nil {
-		return nil, errors.Join(err, file.Close())
-	}
 	if _, _, errno := syscall.Syscall(unix.SYS_IO_SETUP, 1, uintptr(unsafe.Pointer(&a.context)), 0); errno != 0 {
 		return nil, errors.Join(errno, file.Close())
 	}
