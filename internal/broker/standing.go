@@ -110,6 +110,7 @@ func (n *Node) status() protocol.BrokerStatus {
 		flush.Typical, flush.PerUnit, flush.Longest = stall, stall, stall
 	}
 	n.slowDisk.Observe(flush.Typical, now)
+	n.slowDisk.ObservePause(flush.Pause, now)
 	s := protocol.BrokerStatus{
 		Full: n.full.Load(), Pauses: n.clock.pauses.Load(), Probe: n.probe.take(now),
 		Flush: flush.PerUnit, LongestFlush: max(flush.Longest, waits.Write), Followers: waits.Followers,

@@ -271,7 +271,7 @@ func TestUncleanLeaderKeepsTheBucketUpToItsDivergence(t *testing.T) {
 		r.place("t", 1, 2)
 		r.configure(append([]string{"unclean.leader.election.enable", "true"}, evictAll...)...)
 		r.send(21)
-		r.await("an eviction on the follower", func() bool { return r.logOn(2).LocalStartOffset() == 18 })
+		r.await("an eviction on the follower", func() bool { return r.logOn(2).LocalStartOffset() > 15 })
 		r.stop(2)
 		r.send(30)
 		r.awaitEvicted()

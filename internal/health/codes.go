@@ -75,6 +75,9 @@ var (
 	DiskSlow = Define(OfNode, "disk_slow",
 		"Flushes have taken half a second or more, for at least five seconds.",
 		"Check the volume, or use a faster disk.")
+	DiskPauses = Define(OfNode, "disk_pauses",
+		"The disk has paused for 100 ms or more, at least 20 times in ten minutes.",
+		"Check the volume, or use a faster disk.")
 	DiskStalled = Define(OfNode, "disk_stalled",
 		"A write or a flush hangs.",
 		"Check the volume and the kernel's log.")

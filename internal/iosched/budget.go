@@ -148,6 +148,13 @@ func (s *Scheduler) Wrote(bytes int64, latency time.Duration) {
 	s.budget.observe(bytes, latency)
 }
 
+// UsualWrite returns the time of a write that does not queue, or 0 before the first write.
+func (s *Scheduler) UsualWrite() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.budget.usual
+}
+
 // Spares tells whether the disk has the bandwidth to write so many further bytes.
 func (s *Scheduler) Spares(bytes int64) bool {
 	now := s.now()

@@ -51,8 +51,10 @@ type batchList struct {
 	bufs    [][]byte
 	bytes   int64
 	rules   record.Rules
-	// mayWait lets the batches wait in the buffer.
+	// mayWait lets the batches of a durable log wait in the buffer, or in an unnamed segment.
 	mayWait bool
+	// fetched is true on a follower.
+	fetched bool
 	// producers has the states of producers with several batches in the list.
 	producers []logfile.Producer
 }
@@ -366,7 +368,7 @@ func (l *Log) appendCopies(batches []byte, leaderEpoch int32) (int64, error) {
 	list := batchLists.Get().(*batchList)
 	defer batchLists.Put(list)
 	list.reset()
-	list.mayWait = true // a follower of a durable log confirms only what it has flushed
+	list.mayWait, list.fetched = true, true // a follower that crashes leaves the ISR, so its receipts no longer count
 	if err := list.split(batches, l.env.codecs); err != nil || len(list.batches) == 0 {
 		return 0, err
 	}
@@ -452,7 +454,7 @@ func (l *Log) appendBatches(list *batchList, from, to int, c *config.Topic) erro
 	if err := l.putOnDisk(); err != nil {
 		return err
 	}
-	s, err := l.segmentFor(part, c)
+	s, err := l.segmentFor(part, c, list)
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func (c *cleanable) due(minRatio float64) bool {
 func (l *Log) cleanable(nowMs int64) (cleanable, bool, error) {
 	l.mu.Lock()
 	c, segments, t, ready := l.config.Load(), l.segments, l.beginPlan(), l.awaitsPass()
-	limit := min(l.hw, l.producers.FirstUnstable(), l.Floor(), l.reach.limit(l.active().base))
+	limit := min(l.hw, l.producers.FirstUnstable(), l.Floor(), l.reach.limit(l.lastNamed().base))
 	l.mu.Unlock()
 	if !ready {
 		return t, false, nil

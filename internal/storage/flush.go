@@ -17,6 +17,7 @@ type flushJob struct {
 	syncNames  bool
 	newFolder  bool
 	path       string
+	unnamed    *segment
 }
 
 type flushSegment struct {
@@ -83,6 +84,9 @@ func (d *dir) syncTogether(logs []*Log, syncer vfs.Syncer) {
 	if err == nil {
 		err = syncer.Sync()
 	}
+	if err == nil {
+		err = nameAll(jobs, syncer)
+	}
 	if err != nil {
 		err = d.fail(err)
 	} else {
@@ -113,7 +117,7 @@ func (l *Log) capture() (flushJob, error) {
 		return flushJob{}, err
 	}
 	job := flushJob{
-		log: l, generation: l.generation, end: l.end, names: l.names, path: l.path,
+		log: l, generation: l.generation, end: l.end, names: l.names, path: l.path, unnamed: l.unnamed,
 		syncNames: l.names != l.flushState.namesSynced, files: l.flushState.newFiles, newFolder: l.flushState.newFolder,
 	}
 	for _, s := range l.segments {
@@ -136,6 +140,9 @@ func (j *flushJob) run() error {
 		if err := s.file.Sync(); err != nil {
 			return j.log.dir.fail(err)
 		}
+	}
+	if err := j.name(); err != nil {
+		return err
 	}
 	return j.runNames()
 }

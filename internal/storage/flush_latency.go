@@ -19,6 +19,9 @@ type FlushLatency struct {
 	// meanwhile. Waiting in a long queue does not raise it, so it tells a sick disk from a busy one.
 	PerUnit time.Duration
 	Longest time.Duration
+	// Pause is the longest time for which a flush has waited while its disk did no unit of work. It is 0 unless that
+	// is far longer than usual, and it leaves out a wait that has not ended.
+	Pause time.Duration
 	// Worked is true if a disk has done a unit of work in that time, with or without a flush.
 	Worked bool
 }
@@ -36,6 +39,8 @@ const (
 	slowUnit = 100 * time.Millisecond
 	// writeBackLimit is half of the time between the kernel's write-backs. A disk that needs longer for one is too slow.
 	writeBackLimit = 15 * time.Second
+	// A wait counts as a pause from shortestPause on, if it is also pauseFactor times as long as a flush should be.
+	shortestPause, pauseFactor = 100 * time.Millisecond, 10
 	// sampleInterval is well below the latency of a sick disk.
 	sampleInterval = 25 * time.Millisecond
 )
@@ -75,6 +80,8 @@ type flushTimer struct {
 	perUnit weightedMean
 	// longest is the longest flush since the last take.
 	longest time.Duration
+	// longestPart is the longest part that has ended since the last take.
+	longestPart time.Duration
 	// notTaken plus appended is the number of bytes appended since the last takeAppended.
 	notTaken int64
 	// workAtSample is the disk's work at the last sample that found a new unit.
@@ -200,7 +207,7 @@ func (t *flushTimer) sample(now time.Time) (work int64) {
 			// A late sample must not make the disk look slow: the units share the time since the last.
 			spent, _ := t.part(f, now)
 			shared := min(spent, unseen)
-			t.perUnit.add(spent, min(spent-shared+shared/units, f.latency(now).Typical))
+			t.endPart(spent, min(spent-shared+shared/units, f.latency(now).Typical))
 			f.since = now
 		}
 	}
@@ -218,12 +225,18 @@ func (t *flushTimer) part(f *runningFlush, now time.Time) (spent, latency time.D
 	return spent, min(latency, f.latency(now).Typical)
 }
 
+// endPart is called with mu held.
+func (t *flushTimer) endPart(spent, latency time.Duration) {
+	t.perUnit.add(spent, latency)
+	t.longestPart = max(t.longestPart, latency)
+}
+
 func (t *flushTimer) end(f timedFlush, now time.Time) {
 	l := f.latency(now)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	i := slices.IndexFunc(t.running, func(r runningFlush) bool { return r.timedFlush == f })
-	t.perUnit.add(t.part(&t.running[i], now))
+	t.endPart(t.part(&t.running[i], now))
 	t.running = slices.Delete(t.running, i, i+1)
 	t.typical.add(l.Longest, l.Typical)
 	t.longest = max(t.longest, l.Longest, time.Nanosecond)
@@ -234,7 +247,8 @@ func (t *flushTimer) take(now time.Time) FlushLatency {
 	defer t.mu.Unlock()
 	work := t.sample(now)
 	l := FlushLatency{Typical: t.typical.take(), PerUnit: t.perUnit.take(), Longest: t.longest, Worked: work-t.workAtTake >= workUnit}
-	t.longest, t.workAtTake = 0, work
+	l.Pause = t.longestPart
+	t.longest, t.longestPart, t.workAtTake = 0, 0, work
 	for i := range t.running {
 		running := t.running[i].latency(now)
 		_, running.PerUnit = t.part(&t.running[i], now)
@@ -279,7 +293,7 @@ func (t *flushTimer) takeAppended() (bytes int64) {
 }
 
 func (l FlushLatency) max(m FlushLatency) FlushLatency {
-	return FlushLatency{max(l.Typical, m.Typical), max(l.PerUnit, m.PerUnit), max(l.Longest, m.Longest), l.Worked || m.Worked}
+	return FlushLatency{max(l.Typical, m.Typical), max(l.PerUnit, m.PerUnit), max(l.Longest, m.Longest), max(l.Pause, m.Pause), l.Worked || m.Worked}
 }
 
 // timeFlush measures a flush outside the rounds of the flusher.
@@ -299,12 +313,20 @@ func (l *Log) Stalled(waited time.Duration) time.Duration {
 	return l.dir.flushes.stalled(waited, l.env.now())
 }
 
+// UsualWrite returns the usual time of a write to the journal of the log's dir, or 0 before the first one.
+func (l *Log) UsualWrite() time.Duration { return l.dir.disk.UsualWrite() }
+
 // TakeFlushLatency returns the latency of the slowest online dir since the last call. It waits for no disk.
 func (m *Manager) TakeFlushLatency() (l FlushLatency) {
 	for _, d := range m.dirs {
-		if d.failed() == nil {
-			l = l.max(d.flushes.take(d.env.now()))
+		if d.failed() != nil {
+			continue
 		}
+		own := d.flushes.take(d.env.now())
+		if own.Pause < max(shortestPause, pauseFactor*d.disk.BaseLatency()) {
+			own.Pause = 0
+		}
+		l = l.max(own)
 	}
 	return l
 }

@@ -19,8 +19,9 @@ const (
 	// rejected: a still lower limit. Each log would have too little for a sync, so rounds would use the
 	// journal, which halves the rate.
 	unflushedShared = 16 << 20
-	// unflushedAhead is the most that a dir may have unflushed while a fetcher goes on without waiting.
-	// Beyond it the disk is the limit, so an earlier fetch would gain nothing.
+	// unflushedAhead is the most that a dir may then have unflushed while a fetcher goes on without waiting. The
+	// disk is the limit, so an earlier fetch would gain nothing. At other times the fetcher goes on up to
+	// unflushedMax, so that the other replicas can commit through a pause of this disk.
 	unflushedAhead = 4 << 20
 	// longRound is the duration above which a round counts as long.
 	longRound = 500 * time.Millisecond
@@ -64,7 +65,11 @@ func FlushAhead(list []Fetched) bool {
 	f := list[0].Log.dir.flusher
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.unflushed+bytes > f.scaled(unflushedAhead) {
+	limit := f.limit
+	if limit == unflushedShared {
+		limit = unflushedAhead
+	}
+	if f.unflushed+bytes > f.scaled(limit) {
 		return false
 	}
 	for _, x := range list {

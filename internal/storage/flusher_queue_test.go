@@ -65,18 +65,27 @@ func TestFlushOfAllLogsIncludesOneThatIsInARound(t *testing.T) {
 }
 
 func TestFetcherGoesAheadOnlyUpToALimit(t *testing.T) {
+	fetchAhead(t, unflushedMax, unflushedMax)
+	fetchAhead(t, unflushedShared, unflushedAhead)
+}
+
+// fetchAhead counts more bytes than it appends. limit is that of the producers.
+func fetchAhead(t *testing.T, limit int64, want int) {
 	withStuckSync(t, func(r *journalRig, g *gate) {
 		const size = 100 << 10
 		l := r.log(0)
+		l.dir.flusher.mu.Lock()
+		l.dir.flusher.limit = limit
+		l.dir.flusher.mu.Unlock()
 		fetch := func() bool {
-			r.must(l.AppendFetched(batch(r.t, 1, record.BuilderOptions{BaseOffset: l.EndOffset()}, strings.Repeat("x", size)), 0))
+			r.must(l.AppendFetched(batch(r.t, 1, record.BuilderOptions{BaseOffset: l.EndOffset()}, "x"), 0))
 			return FlushAhead([]Fetched{{l, size}})
 		}
 		ahead := 0
-		for ahead < 2*unflushedAhead && fetch() {
+		for ahead < 2*want && fetch() {
 			ahead += size
 		}
-		if ahead > unflushedAhead || ahead < unflushedAhead-2*size {
+		if ahead > want || ahead < want-2*size {
 			t.Errorf("%d bytes went ahead", ahead)
 		}
 		close(g.open)

@@ -19,7 +19,7 @@ type leavingLog struct {
 func (l *Log) leaveJournal() error {
 	j := l.dir.journal
 	if j == nil || l.entries.end <= j.start.Load() {
-		return nil
+		return l.nameActive()
 	}
 	if err := l.syncFiles(); err != nil {
 		return err

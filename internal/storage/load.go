@@ -103,7 +103,7 @@ func leftBehind(f logfile.Folder) (remove, cleaned, swaps []string) {
 		offset, suffix, ok := logfile.ParseSegmentName(name)
 		switch {
 		case !ok || logfile.InventoryMarkID(name) != 0:
-		case strings.HasSuffix(suffix, logfile.DeletedSuffix):
+		case strings.HasSuffix(suffix, logfile.DeletedSuffix), suffix == logfile.LogSuffix+logfile.NewSuffix:
 			remove = append(remove, name)
 		case strings.HasSuffix(suffix, logfile.CleanedSuffix):
 			cleaned, first = append(cleaned, name), min(first, offset)

@@ -55,6 +55,8 @@ type Log struct {
 	// each descriptor, so one of two concurrent syncs would wrongly succeed. A syncfs has a descriptor of
 	// its own and does not take this lock. Nor does the sync with which a truncation ends.
 	syncing xsync.Mutex
+	// naming is held while an unnamed segment is renamed.
+	naming xsync.Mutex
 	// mu guards memory only, and is held briefly. Reads take no other lock of the log, so a slow
 	// write or flush does not block them.
 	mu sync.Mutex
@@ -116,6 +118,8 @@ type Log struct {
 	// The following fields are guarded by mu alone. A holder of write must take mu to read them.
 
 	flushState flushState
+	// unnamed is the active segment while its file lacks its final name, and otherwise nil; see roll_naming.go.
+	unnamed *segment
 	// hw is the high watermark: start ≤ hw ≤ end (P1).
 	hw int64
 	// point is the recovery point in memory. The indexes below it are durable.
@@ -283,8 +287,11 @@ func (l *Log) UpdateConfig(c config.Topic) {
 	l.setConfig(c)
 	l.configured = true
 	l.mu.Unlock()
-	if wasDurable && !l.durable() && l.dir.buffer != nil {
-		l.drainActive() // the log's records now count without a flush, so none may wait in the buffer
+	if wasDurable && !l.durable() { // the log's records now count without a flush, so a kill must not lose them
+		l.write.Lock()
+		_ = l.nameActive() // an error takes the dir offline
+		l.write.Unlock()
+		l.drainActive()
 	}
 }
 

@@ -17,6 +17,11 @@ import (
 // returns ErrOffsetOutOfRange (P11). At or below the start it does nothing. The next
 // CheckRetention removes the segments below.
 func (l *Log) IncrementStartOffset(to int64) error {
+	if l.durable() && to > l.FlushedOffset() && to <= l.HighWatermark() { // other replicas have committed these records
+		if err := l.Flush(); err != nil { // otherwise a crash could leave a log that ends below its start
+			return err
+		}
+	}
 	l.write.Lock()
 	defer l.write.Unlock()
 	if err := l.usable(); err != nil {
@@ -98,6 +103,9 @@ func (l *Log) RetentionLimit() int64 {
 // expired counts the expired segments, beginning with the first.
 func (l *Log) expired(c *config.Topic, now int64) (int, error) {
 	hw, excess := l.HighWatermark(), l.Size()-c.RetentionBytes
+	if s := l.unnamedSegment(); s != nil {
+		hw = min(hw, s.base-1)
+	}
 	for i, s := range l.segments {
 		upper := l.upper(i)
 		if upper > hw || s == l.active() && s.size == 0 {
@@ -195,7 +203,7 @@ func (l *Log) belowStart() (gone []*segment, begin int64, err error) {
 		limit = min(limit, l.dir.startOnDisk(l))
 	}
 	n := 0
-	for n+1 < len(l.segments) && l.segments[n+1].base <= max(limit, l.evictedTo) {
+	for l.segments[n] != l.lastNamed() && l.segments[n+1].base <= max(limit, l.evictedTo) {
 		n++
 	}
 	if covered := l.coveredUpTo(n); covered < n {

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"encoding/binary"
 	"os"
 
 	"ottla/internal/config"
@@ -14,9 +15,18 @@ import (
 // wait.
 const flushAhead = 8 << 20
 
+// A follower rolls up to maxEarlyParts of rollParts early.
+const rollParts, maxEarlyParts = 1024, 128
+
 // segmentFor returns the segment for the batches, and rolls if necessary. The caller holds
 // write.
-func (l *Log) segmentFor(part []record.Batch, c *config.Topic) (*segment, error) {
+func (l *Log) segmentFor(part []record.Batch, c *config.Topic, list *batchList) (*segment, error) {
+	mayWait := list.mayWait && l.durable()
+	if !mayWait {
+		if err := l.nameActive(); err != nil {
+			return nil, err
+		}
+	}
 	var bytes int64
 	maxTimestamp := record.NoTimestamp
 	for _, b := range part {
@@ -24,28 +34,35 @@ func (l *Log) segmentFor(part []record.Batch, c *config.Topic) (*segment, error)
 		maxTimestamp = max(maxTimestamp, b.MaxTimestamp())
 	}
 	s, last := l.active(), part[len(part)-1].LastOffset()
-	fits := s.fits(last)
-	if fits && !l.due(s, bytes, maxTimestamp, c) {
+	if s.fits(last) && !l.due(s, bytes, maxTimestamp, c, mayWait && list.fetched) {
 		return s, nil
 	}
 	base := l.end
 	if last-base > logfile.MaxRelativeOffset {
 		base = part[0].BaseOffset() // the offsets jump too far for a segment that begins at the log end
 	}
+	if mayWait && base == l.end && l.mayRollUnnamed() {
+		return l.beginSegment(base, c, logfile.NewSuffix)
+	}
 	return l.roll(base, c)
 }
 
 // due tells whether the active segment must be finished before more bytes are
-// written: because it is sealed, full or too old, or because an index is full.
-func (l *Log) due(s *segment, bytes, maxTimestamp int64, c *config.Topic) bool {
+// written: because it is sealed, full or too old, or because an index is full. With early, that is so a little
+// sooner. The replicas of a partition then sync their full segments at different times, and the others commit meanwhile.
+func (l *Log) due(s *segment, bytes, maxTimestamp int64, c *config.Topic, early bool) bool {
 	if s.size == 0 {
 		return false
 	}
-	age := c.SegmentAge.Milliseconds()
+	size, age := int64(c.SegmentBytes), c.SegmentAge.Milliseconds()
 	if c.Compact && c.MaxCompactionLagMs > 0 {
 		age = min(age, c.MaxCompactionLagMs) // the active segment is never compacted
 	}
-	byConfig := s.size > int64(c.SegmentBytes)-bytes ||
+	if early {
+		parts := l.earlyParts(s)
+		size, age = size-size/rollParts*parts, age-age/rollParts*parts
+	}
+	byConfig := s.size > size-bytes ||
 		l.age(s, maxTimestamp) > age-s.jitterMs ||
 		s.offsets.Full(c.SegmentIndexBytes) || s.times.Full(c.SegmentIndexBytes)
 	return s.sealed || byConfig && !l.mustGrow()
@@ -129,29 +146,34 @@ func (l *Log) Roll() (base int64, err error) {
 // Appends wait for all steps. Measured with 8 producers on one disk: 1 to 15 ms for
 // step 1, 0.4 ms for step 2, 0.02 and 0.1 ms for steps 3 and 4.
 //
-// Rejected: leaving step 1 to the flusher, which syncs in order anyway. If a topic
-// becomes compacted before that flush ends, the gap of a power loss would be taken
-// for one of compaction. Also rejected: creating the files of the next segment in
-// advance. Its base is unknown, so they would have to be renamed, which costs the
-// disk as much as creating them.
+// Most appends to a durable log leave step 1 to the flusher (roll_naming.go).
+//
+// Rejected: creating the files of the next segment in advance. Its base is unknown, so they would
+// have to be renamed, which costs the disk as much as creating them.
 //
 // The caller holds write.
 func (l *Log) roll(base int64, c *config.Topic) (*segment, error) {
-	old := l.active()
-	if err := l.syncBeforeRoll(old, c); err != nil {
+	if err := l.syncBeforeRoll(l.active(), c); err != nil {
 		return nil, err
 	}
 	if err := l.recordGap(base); err != nil {
 		return nil, err
 	}
-	s, err := l.createSegment(base, c)
-	if err != nil {
+	return l.beginSegment(base, c, "")
+}
+
+// beginSegment does steps 2 to 4 of roll. With a suffix, the new segment is unnamed.
+func (l *Log) beginSegment(base int64, c *config.Topic, suffix string) (*segment, error) {
+	old, s := l.active(), l.newSegment(base, c)
+	s.file.SetPath(s.file.Path() + suffix)
+	if err := l.createFile(s); err != nil {
 		return nil, err
 	}
 	empty := old.size == 0
 	if !empty {
 		if err := old.createIndexes(); err != nil {
-			_ = s.removeFiles() // best effort, as in createSegment
+			s.file.Release()
+			_ = s.removeFiles() // best effort, as in createFile
 			return nil, l.dir.writeFailed(err)
 		}
 	}
@@ -162,7 +184,13 @@ func (l *Log) roll(base int64, c *config.Topic) (*segment, error) {
 	l.replaceSegments(append(l.segments[:len(l.segments):len(l.segments)], s))
 	l.recent.reset()
 	l.names++
+	if suffix != "" {
+		l.unnamed = s // it stays open, because nobody may open it during its rename
+	}
 	l.mu.Unlock()
+	if suffix == "" {
+		s.file.Release()
+	}
 	if empty {
 		return s, l.removeSegments([]*segment{old})
 	}
@@ -179,7 +207,7 @@ func (l *Log) syncBeforeRoll(old *segment, c *config.Topic) error {
 	defer l.flushing.Unlock()
 	// A recovery assumes the node's durability mode, and replays the journal only into the last
 	// segment. Both need this segment to be synced.
-	if l.needsFlush() || l.env.durable || c.Compact || l.needsJournal() {
+	if l.needsFlush() || l.env.durable || c.Compact || l.needsJournal() || l.unnamedSegment() != nil {
 		l.mu.Lock()
 		dirty := old.size > old.synced || l.names != l.flushState.namesSynced // a truncation syncs no name
 		l.mu.Unlock()
@@ -232,14 +260,21 @@ func (l *Log) spill(s *segment) bool {
 // names are leftovers.
 func (l *Log) createSegment(base int64, c *config.Topic) (*segment, error) {
 	s := l.newSegment(base, c)
-	_, err := s.file.Open(os.O_RDWR | os.O_CREATE | os.O_TRUNC)
-	if err != nil {
-		_ = s.removeFiles() // best effort: the next roll recreates it
-		return nil, l.dir.writeFailed(err)
+	if err := l.createFile(s); err != nil {
+		return nil, err
 	}
 	s.file.Release()
-	l.dir.keepLastInodes()
 	return s, nil
+}
+
+// createFile leaves the file acquired.
+func (l *Log) createFile(s *segment) error {
+	if _, err := s.file.Open(os.O_RDWR | os.O_CREATE | os.O_TRUNC); err != nil {
+		_ = s.removeFiles() // best effort: the next roll recreates it
+		return l.dir.writeFailed(err)
+	}
+	l.dir.keepLastInodes()
+	return nil
 }
 
 // newSegment returns an empty segment that is not on disk.
@@ -248,6 +283,12 @@ func (l *Log) newSegment(base int64, c *config.Topic) *segment {
 	s.startEmpty(l.env.nowMs())
 	s.jitterMs = l.env.jitterMs(min(c.SegmentJitter, c.SegmentAge))
 	return s
+}
+
+// earlyParts differs between the replicas of a partition, and between the segments of a replica.
+func (l *Log) earlyParts(s *segment) int64 {
+	const spread = 0x9e3779b97f4a7c15 // of Fibonacci hashing
+	return 1 + int64((binary.BigEndian.Uint64(l.dir.id[8:])^uint64(s.base))*spread>>32%maxEarlyParts)
 }
 
 // removeFiles removes the files of a segment that is no longer in use.

@@ -277,6 +277,7 @@ func (l *Log) markClosed(err error) {
 	l.closed = err
 	l.setCounted(producerCount{})
 	l.countSegments(0)
+	l.releaseUnnamed()
 	for _, s := range l.segments {
 		s.retire()
 	}

@@ -157,9 +157,9 @@ func (l *Log) CheckLinked() bool {
 	l.reshaping.Lock() // compaction renames files
 	defer l.reshaping.Unlock()
 	l.mu.Lock()
-	segments, start, generation := l.segments, l.localStart(), l.generation
+	segments, unnamed, start, generation := l.segments, l.unnamed, l.localStart(), l.generation
 	l.mu.Unlock()
-	i := slices.IndexFunc(segments, func(s *segment) bool { return s.file.Unlinked() })
+	i := slices.IndexFunc(segments, func(s *segment) bool { return s != unnamed && s.file.Unlinked() })
 	if i >= 0 {
 		l.noteUnreadable(max(segments[i].base, start), generation, fs.ErrNotExist)
 	}

@@ -106,7 +106,7 @@ func openSegment(files *logfile.FileCache, dir string, base int64) *segment {
 
 // openSegmentAs is like openSegment, for files with an additional suffix.
 func openSegmentAs(files *logfile.FileCache, dir string, base int64, more string) *segment {
-	path := func(suffix string) string { return filepath.Join(dir, logfile.SegmentName(base, suffix+more)) }
+	path := func(suffix string) string { return segmentPath(dir, base, suffix+more) }
 	return &segment{
 		base:    base,
 		file:    files.File(path(logfile.LogSuffix)),
@@ -115,6 +115,10 @@ func openSegmentAs(files *logfile.FileCache, dir string, base int64, more string
 		txns:    logfile.NewTxnIndex(files.File(path(logfile.TxnIndexSuffix))),
 		first:   noFirst,
 	}
+}
+
+func segmentPath(dir string, base int64, suffix string) string {
+	return filepath.Join(dir, logfile.SegmentName(base, suffix))
 }
 
 // all lists the files of the segment.

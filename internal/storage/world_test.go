@@ -568,6 +568,7 @@ func (w *world) closeAndOpen() {
 func (w *world) kill() {
 	w.doing = "kill"
 	waiting := slices.ContainsFunc(w.m.dirs, func(d *dir) bool { return d.buffer != nil && d.buffer.files.Load() > 0 })
+	unnamed := slices.ContainsFunc(w.m.list(nil), func(l *Log) bool { return l.unnamed != nil })
 	w.m.abandon()
 	if waiting && !isMarked(w.t, w.mem) {
 		w.fatal("Kafka would open the incomplete segments")
@@ -583,7 +584,7 @@ func (w *world) kill() {
 	for p, was := range before {
 		switch {
 		case p.end == was.end:
-		case !waiting || p.end < max(was.durable, was.written):
+		case !waiting && !unnamed || p.end < max(was.durable, was.written):
 			w.fatal("partition %d ends at %d, not at %d", p.tp.Partition, p.end, was.end)
 		default:
 			p.cut(p.end)

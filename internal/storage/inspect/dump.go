@@ -63,7 +63,7 @@ func Dump(name string, o DumpOptions, emit func(DumpLine) error) error {
 func (d *dumper) file() error {
 	name := d.name
 	base := filepath.Base(name)
-	for _, suffix := range []string{logfile.DeletedSuffix, logfile.CleanedSuffix, logfile.SwapSuffix} {
+	for _, suffix := range []string{logfile.DeletedSuffix, logfile.CleanedSuffix, logfile.SwapSuffix, logfile.NewSuffix} {
 		base = strings.TrimSuffix(base, suffix)
 	}
 	offset, suffix, ok := logfile.ParseSegmentName(base)

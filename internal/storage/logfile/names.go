@@ -16,6 +16,7 @@ const (
 	SnapshotSuffix    = ".snapshot" // producer state at that offset
 	DeletedSuffix     = ".deleted"  // after one of the above: removed at open
 	CleanedSuffix     = ".cleaned"  // unfinished compaction: removed at open
+	NewSuffix         = ".new"      // a segment that follows one which is not synced yet: removed at open
 	SwapSuffix        = ".swap"     // finished compaction: renamed at open
 	CutSuffix         = ".cut"      // bytes that were removed from a log, see storage.Log.KeepEnd
 	DoubtSuffix       = ".doubt"    // empty; while the log may lack its end, see storage.Verdict
