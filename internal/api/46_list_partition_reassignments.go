@@ -56,7 +56,7 @@ func appendMoving(list []kmsg.ListPartitionReassignmentsResponseTopic, t *metada
 	out := kmsg.NewListPartitionReassignmentsResponseTopic()
 	out.Topic = t.Name
 	for p := range partitions {
-		if len(p.Adding)+len(p.Removing) == 0 {
+		if !p.Reassigning() {
 			continue
 		}
 		moving := kmsg.NewListPartitionReassignmentsResponseTopicPartition()

@@ -24,6 +24,7 @@ func (n *Node) refuseOldPeers(ctx context.Context) error {
 	if n.static.BrokerRole && n.hasPeers() {
 		img = datadir.StoredImage(n.env.FS, n.codecs, n.static)
 	}
+	n.storedImage = img
 	return n.checkReleases(ctx, img)
 }
 

@@ -34,16 +34,15 @@ func (n *Node) replicated() bool {
 	return othersHaveAll(img, n.static.NodeID)
 }
 
-// othersHaveAll tells whether each partition of a broker has another replica in the ISR or the ELR,
+// othersHaveAll tells whether each partition of a broker has another electable replica,
 // and would be elected by the length of its log. Otherwise the broker may lead without its last records.
 func othersHaveAll(img *metadata.Image, broker int32) bool {
 	if controller.HasKafkaController(img) {
 		return false
 	}
-	other := func(id int32) bool { return id != broker }
 	for t := range img.Topics() {
 		for p := range t.Partitions() {
-			complete := slices.ContainsFunc(p.ISR, other) || slices.ContainsFunc(p.ELR, other)
+			complete := slices.ContainsFunc(p.Replicas, func(id int32) bool { return id != broker && p.Electable(id) })
 			if slices.Contains(p.Replicas, broker) && (!complete || !controller.ComparesLogs(img, p.Replicas)) {
 				return false
 			}

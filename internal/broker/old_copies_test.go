@@ -20,6 +20,7 @@ func TestOldCopyStaysUntilItsPartitionIsWhole(t *testing.T) {
 		r.write("a")
 		r.kill(3)
 		r.reassign(1, 2)
+		r.await("the end of the move", func() bool { return !r.state().Reassigning() })
 		r.stop(2)
 		r.start(3)
 		r.letPass(time.Minute)

@@ -31,7 +31,7 @@ func (n *Node) openReplicas() {
 	n.replicas = replica.NewManager(replica.Options{
 		NodeID: n.static.NodeID, Storage: n.storage, Durability: n.static.Ottla.Durability, TopicConfig: n.topicConfig, Pause: n.pauseDisputed,
 		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs, ChooseDir: n.dirOfMove, SetBack: n.setBack.Load,
-		Repairs: n.repairs, ComparesLogs: n.comparesLogs, Truncated: n.recordTruncation,
+		Repairs: n.repairs, ComparesLogs: n.comparesLogs, CommitsByMajority: n.commitsByMajority, Truncated: n.recordTruncation,
 		DefaultMinISR: n.defaultMinISR, NoController: n.noController, MayBeReplaced: n.mayBeReplaced,
 		StoppedCleanly: func() bool { return n.previousEpoch > epochAfterLoss && !n.setBack.Load() },
 	})
@@ -47,13 +47,18 @@ func (n *Node) noController() bool {
 	return int64(n.env.Elapsed()) >= n.sessionEnd.Load() || n.transport.MajorityEnded()
 }
 
-// mayBeReplaced is replica.Options.MayBeReplaced. It ends in time, because a cluster without a controller replaces nobody.
+// mayBeReplaced tells whether this process has been paused, and has not heard from the controller since. It says
+// so for only ten seconds. Otherwise a cluster that has lost its controllers would never answer acks=1 at once again.
 func (n *Node) mayBeReplaced() bool { return n.clock.pausedWithin(10*time.Second) && n.outdated() }
 
 // comparesLogs is replica.Options.ComparesLogs.
 func (n *Node) comparesLogs(img *metadata.Image, p *metadata.Partition, uncleanElections bool) bool {
 	return !n.transport.KafkaLeads() && controller.ComparesLogs(img, p.Replicas) &&
 		(p.Incomplete() && !uncleanElections || controller.AlwaysCompare(img, n.voterIDs()))
+}
+
+func (n *Node) commitsByMajority(img *metadata.Image) bool {
+	return controller.CommitsByMajority(img, n.voterIDs())
 }
 
 // registeredEpoch is the broker epoch of this process in the metadata, -1 for none.

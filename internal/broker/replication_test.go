@@ -147,23 +147,6 @@ func TestReplicasNeedNoLongPollToEnd(t *testing.T) {
 	}, "replica.fetch.wait.max.ms=20000", "replica.lag.time.max.ms=30000")
 }
 
-func TestReplicasAcknowledgeWhatIsFlushed(t *testing.T) {
-	t.Parallel()
-	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
-		for _, slow := range allThree {
-			r.world(slow).faults.Add(vfs.Rule{Op: vfs.OpSyncFS, Delay: 200 * time.Millisecond})
-			r.write(fmt.Sprint("slow ", slow))
-			if got := r.on(slow).Log().FlushedOffset(); got != int64(slow) {
-				t.Errorf("broker %d has flushed %d", slow, got)
-			}
-			r.world(slow).faults.Clear()
-		}
-		r.powerOff(1, 2, 3, 9)
-		r.start(1, 2, 3, 9)
-		r.agree(1, 2, 3)
-	}, delayableFlushes)
-}
-
 func TestReplicasDropWhatOnlyTheOldLeaderHad(t *testing.T) {
 	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {

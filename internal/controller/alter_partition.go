@@ -70,11 +70,11 @@ func (d *isrDecision) alter(t *metadata.Topic, asked *kmsg.AlterPartitionRequest
 		return result, err
 	}
 	change := d.change(t, p)
-	change.isr = asked.NewISR
+	change.isr, change.flushed = asked.NewISR, !missing(asked.NewISR, p.ISR)
 	m := change.build()
 	if m == nil {
 		m = metadata.NewPartitionChangeRecord()
-		m.TopicID, m.PartitionID, m.ISR = t.ID, p.ID, list(p.ISR)
+		m.TopicID, m.PartitionID, m.ISR, m.LastISR, m.Quorum = t.ID, p.ID, list(p.ISR), p.LastISR, p.Quorum
 	}
 	if p.Recovering && asked.LeaderRecoveryState == 0 {
 		if m.LeaderRecoveryState = 0; len(p.LastKnownELR) > 0 {

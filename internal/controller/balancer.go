@@ -8,7 +8,6 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/health"
-	"ottla/internal/metadata"
 	"ottla/internal/placement"
 	"ottla/internal/xsync"
 )
@@ -206,5 +205,3 @@ func (b *Balancer) watchBrokers(r *round) {
 func permits(mode config.BalanceMode, reason placement.Reason) bool {
 	return mode == config.BalanceFull || mode == config.BalanceHeal && reason == placement.BrokerGone
 }
-
-func reassigning(p *metadata.Partition) bool { return len(p.Adding)+len(p.Removing) > 0 }

@@ -116,7 +116,7 @@ func (b *Balancer) supervise(ctx context.Context, r *round) (running []ownMove) 
 			case p == nil || !slices.Equal(without(p.Replicas, p.Removing), n.target):
 				b.pause(r, "an operator has cancelled or changed a move")
 				b.end(ctx, t, n, "an operator has ended a move of the balancer, which pauses", nil)
-			case !reassigning(p):
+			case !p.Reassigning():
 				b.end(ctx, t, n, "a move of the balancer is complete", electTarget)
 				r.noteCopied(t, p)
 			case b.standIn(r, p) != nil:
@@ -197,7 +197,7 @@ func (b *Balancer) standIn(r *round, p *metadata.Partition) []int32 {
 type ending func(*metadata.Topic, *metadata.Partition, *partitionChange) error
 
 func electTarget(_ *metadata.Topic, p *metadata.Partition, change *partitionChange) error {
-	if reassigning(p) {
+	if p.Reassigning() {
 		return errOutdated
 	}
 	change.election = electPreferred
@@ -215,7 +215,7 @@ func retarget(target []int32) ending {
 
 // revert keeps a move whose new replicas may be needed for the committed records.
 func revert(t *metadata.Topic, p *metadata.Partition, change *partitionChange) error {
-	if !reassigning(p) || p.Leader == metadata.NoLeader || slices.Contains(p.Adding, p.Leader) || len(without(p.ELR, p.Adding)) < len(p.ELR) {
+	if !p.Reassigning() || p.Leader == metadata.NoLeader || slices.Contains(p.Adding, p.Leader) || len(without(p.ELR, p.Adding)) < len(p.ELR) {
 		return errOutdated
 	}
 	return cancelReassignment(change.view, t, p, change)

@@ -56,7 +56,7 @@ func (b *Balancer) survey(r *round, own []ownMove) *survey {
 	}
 	for t := range r.img.Topics() {
 		for p := range t.Partitions() {
-			if reassigning(p) {
+			if p.Reassigning() {
 				s.othersMoves++
 			}
 		}
@@ -168,7 +168,7 @@ func (r *round) cluster() placement.Cluster {
 		for p := range t.Partitions() {
 			part := placement.Partition{Topic: t.Name, Index: p.ID, Replicas: p.Replicas, Load: loads[t.ID][p.ID]}
 			part.Load.Fixed = !rule.allows(p) || r.reports[p.Leader] == nil
-			if reassigning(p) {
+			if p.Reassigning() {
 				part.Replicas = without(p.Replicas, p.Removing)
 			}
 			c.Partitions = append(c.Partitions, part)
@@ -222,7 +222,7 @@ func StaysPut(img *metadata.Image, topic string) bool {
 func (m moveRule) allows(p *metadata.Partition) bool {
 	// min.insync.replicas counts only up to the number of replicas, so one more would stop the writes.
 	stopsWrites := m.minISR > len(p.Replicas) && len(p.ISR) == len(p.Replicas)
-	return !m.closed && !stopsWrites && !reassigning(p) && p.Leader != metadata.NoLeader && !p.Recovering
+	return !m.closed && !stopsWrites && !p.Reassigning() && p.Leader != metadata.NoLeader && !p.Recovering
 }
 
 const (

@@ -72,7 +72,7 @@ func registerBroker(v *view, req *kmsg.BrokerRegistrationRequest, connected bool
 	if amend {
 		m.Fenced, m.InControlledShutdown, m.BrokerEpoch = old.Fenced, old.InControlledShutdown, old.Epoch
 	} else {
-		records = shutDown(v, req.BrokerID, func(topic string) bool { return cleanShutdown(v, old, req, topic) })
+		records = shutDown(v, req.BrokerID, func(topic string) kept { return keptOf(v, old, req, topic) })
 		if old == nil {
 			records = append(records, endCordon(v, req.BrokerID)...)
 		}
@@ -161,35 +161,45 @@ func shareLogDir(b *metadata.Broker, dirs []metadata.UUID) bool {
 	return slices.ContainsFunc(dirs, b.HasLogDir)
 }
 
-// cleanShutdown reports whether the new incarnation has all data that the old one
-// wrote to a topic (R11). It must still have all its log dirs. Then a clean shutdown proves it
-// (KIP-966), and so does a durable topic, where acknowledged data was on disk.
-func cleanShutdown(v *view, old *metadata.Broker, req *kmsg.BrokerRegistrationRequest, topic string) bool {
+// kept is what a new incarnation has of the records that the old one has received.
+type kept int
+
+const (
+	keptAll kept = iota
+	// keptFlushed are the records that it has reported as stored.
+	keptFlushed
+	keptUnknown
+)
+
+// keptOf judges the logs of a topic (R11). The broker must still have all its log dirs. Then a clean shutdown
+// proves that it has kept all (KIP-966), and a durable topic that it has kept what it has reported.
+func keptOf(v *view, old *metadata.Broker, req *kmsg.BrokerRegistrationRequest, topic string) kept {
+	crashed := req.Version < 3 || req.PreviousBrokerEpoch < 0 || req.PreviousBrokerEpoch == EpochAfterCrash && v.commitsByMajority()
 	switch {
 	case old == nil, slices.ContainsFunc(old.LogDirs, func(id metadata.UUID) bool { return !slices.Contains(req.LogDirs, id) }):
-		return false
-	case req.Version >= 3 && req.PreviousBrokerEpoch >= 0:
-		return req.PreviousBrokerEpoch == old.Epoch // an earlier one is from an older copy
+		return keptUnknown
+	case crashed && durableFor(v, old, topic):
+		return keptFlushed
+	case !crashed && req.PreviousBrokerEpoch == old.Epoch: // an earlier one is from an older copy
+		return keptAll
 	}
-	return durableFor(v, old, topic)
+	return keptUnknown
 }
 
 // shutDown removes the leaderships and ISR memberships of a broker whose process has
 // ended.
-func shutDown(v *view, broker int32, clean func(topic string) bool) []metadata.Message {
-	var kept, lost []*metadata.Topic
-	for t := range v.img.Topics() {
-		if !v.elrEnabled() || clean(t.Name) {
-			kept = append(kept, t)
+func shutDown(v *view, broker int32, keptOf func(topic string) kept) []metadata.Message {
+	return leaderChangesBy(v, func(topic string, c *partitionChange) {
+		if k := keptOf(topic); k == keptUnknown && c.elr {
+			c.uncleanShutdown = broker
 		} else {
-			lost = append(lost, t)
+			c.leaving, c.crashed = broker, k == keptFlushed
 		}
-	}
-	electable := func(p *metadata.Partition) bool {
-		return slices.Contains(p.ISR, broker) || slices.Contains(p.ELR, broker)
-	}
-	return append(leaderChangesIn(v, slices.Values(kept), broker, metadata.NoLeader, inISR(broker)),
-		leaderChangesIn(v, slices.Values(lost), metadata.NoLeader, broker, electable)...)
+	}, electable(broker))
+}
+
+func electable(broker int32) func(*metadata.Partition) bool {
+	return func(p *metadata.Partition) bool { return p.Electable(broker) }
 }
 
 func inISR(broker int32) func(*metadata.Partition) bool {
@@ -223,6 +233,6 @@ func unregisterBroker(v *view, broker int32) ([]metadata.Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	records = append(records, leaderChanges(v, metadata.NoLeader, broker, func(p *metadata.Partition) bool { return slices.Contains(p.ELR, broker) })...)
+	records = append(records, leaderChanges(v, metadata.NoLeader, broker, electable(broker))...)
 	return append(records, &metadata.UnregisterBrokerRecord{BrokerID: broker, BrokerEpoch: b.Epoch}), nil
 }

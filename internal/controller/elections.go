@@ -168,11 +168,12 @@ func electedPartition(p int32, err error) kmsg.ElectLeadersResponseTopicPartitio
 // leaves the ELR. NoLeader means no broker. v must reflect the new state of the
 // brokers.
 func leaderChanges(v *view, remove, unclean int32, affected func(*metadata.Partition) bool) []metadata.Message {
-	return leaderChangesIn(v, v.img.Topics(), remove, unclean, affected)
+	return leaderChangesBy(v, func(_ string, c *partitionChange) { c.leaving, c.uncleanShutdown = remove, unclean }, affected)
 }
 
-func leaderChangesIn(v *view, topics iter.Seq[*metadata.Topic], remove, unclean int32, affected func(*metadata.Partition) bool) (records []metadata.Message) {
-	for t := range topics {
+// leaderChangesBy lets depart say for each topic which broker leaves, and how.
+func leaderChangesBy(v *view, depart func(topic string, c *partitionChange), affected func(*metadata.Partition) bool) (records []metadata.Message) {
+	for t := range v.img.Topics() {
 		var common partitionChange
 		for p := range t.Partitions() {
 			if !affected(p) {
@@ -180,13 +181,13 @@ func leaderChangesIn(v *view, topics iter.Seq[*metadata.Topic], remove, unclean 
 			}
 			if common.view == nil {
 				common = v.changes(t)
-				common.leaving, common.uncleanShutdown = remove, unclean
+				depart(t.Name, &common)
 				if v.uncleanElections(t.Name) {
 					common.election = electUnclean
 				}
 			}
 			change := common.of(p)
-			change.isr = without(p.ISR, []int32{remove, unclean})
+			change.isr = without(p.ISR, []int32{change.leaving, change.uncleanShutdown})
 			if m := change.build(); m != nil {
 				records = append(records, m)
 			}

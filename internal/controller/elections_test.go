@@ -171,7 +171,7 @@ func TestCleanShutdown(t *testing.T) {
 		}
 		req := registration(1, 2)
 		req.Version, req.PreviousBrokerEpoch, req.LogDirs = row.version, row.previous, row.dirs
-		if got := cleanShutdown(&view{cfg: cfg, img: metadata.Empty()}, row.old, req, "t"); got != row.want {
+		if got := keptOf(&view{cfg: cfg, img: metadata.Empty()}, row.old, req, "t") != keptUnknown; got != row.want {
 			t.Errorf("%s: %v", row.name, got)
 		}
 	}

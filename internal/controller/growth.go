@@ -159,7 +159,7 @@ func growthStep(v *view, name string) (records []metadata.Message) {
 	replicas, inSync, moving := safeReplicas, safeReplicas, false
 	for p := range t.Partitions() {
 		replicas, inSync = min(replicas, len(p.Replicas)), min(inSync, len(p.ISR))
-		moving = moving || len(p.Adding)+len(p.Removing) > 0
+		moving = moving || p.Reassigning()
 	}
 	wantReplicas, wantMinISR := v.target(name, config.TargetReplicas), v.target(name, config.TargetMinISR)
 	switch {
@@ -182,7 +182,7 @@ func growthStep(v *view, name string) (records []metadata.Message) {
 // addReplicas starts reassignments. fewest is the lowest number of replicas of a partition.
 func addReplicas(v *view, t *metadata.Topic, fewest, want int) (records []metadata.Message) {
 	for p := range t.Partitions() {
-		if p.Leader == metadata.NoLeader || len(p.Adding)+len(p.Removing) > 0 || len(records) == maxTimedElections {
+		if p.Leader == metadata.NoLeader || p.Reassigning() || len(records) == maxTimedElections {
 			continue
 		}
 		if replicas := moreReplicas(v, p, want); len(replicas) > len(p.Replicas) {

@@ -8,7 +8,7 @@ import (
 )
 
 // When no replica that runs is known to have all committed records, the longest log leads, as in the
-// unclean recovery of KIP-966. Every such election is this one:
+// unclean recovery of KIP-966. Unless a quorum of the last ISR answers (last_isr.go), the election is this one:
 //
 //  1. It waits for the log end of each replica that runs, unless that broker never sends it (log_ends.go).
 //  2. Unless it is an unclean election that was allowed or asked for, it also waits until the ISR and
@@ -25,6 +25,8 @@ type choice struct {
 	leader int32
 	// alone is true if the leader was not in the ISR or the ELR. It replaces both.
 	alone bool
+	// fromLastISR is true if a quorum of the last ISR was compared.
+	fromLastISR bool
 	// unclean is true if the leader may lack committed records.
 	unclean bool
 	// followsLastLeader is true if the leader has the last leader's log, or a longer one.
@@ -54,7 +56,7 @@ func (c *partitionChange) chooseLongest(running []int32) choice {
 	return choice{
 		leader: longest, alone: true, unclean: !ends.ProvesComplete(longest, c.replicas),
 		// While a partition recovers, another replica may have led since the recorded one.
-		followsLastLeader: last != nil && (allRun || intact(last[0]) && !c.old.Recovering),
+		followsLastLeader: last != nil && (allRun || intact(last[0]) && !c.old.Recovering) && !c.mayLackMarkers(last[0]),
 	}
 }
 

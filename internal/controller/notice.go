@@ -83,15 +83,20 @@ func isAhead(req *kmsg.BrokerHeartbeatRequest) bool {
 	return len(ahead) > 0
 }
 
-// emptyELRs lets the partitions in which a leader is ahead of the ELR wait for that leader.
+// emptyELRs lets the partitions in which a leader is ahead of the ELR or the last ISR wait for that leader.
 func emptyELRs(v *view, req *kmsg.BrokerHeartbeatRequest) (records []metadata.Message) {
 	ahead, _ := protocol.Tag(&req.UnknownTags, protocol.AheadTag)
 	for _, e := range protocol.ParseLogEnds(ahead, nil) {
 		change := metadata.NewPartitionChangeRecord()
 		change.TopicID, change.PartitionID, change.EligibleLeaderReplicas = e.TopicID, e.Partition, []int32{}
-		if _, p := changedPartition(v.img, change); p != nil && p.Leader == req.BrokerID && len(p.ELR) > 0 {
-			records = append(records, change)
+		_, p := changedPartition(v.img, change)
+		if p == nil || p.Leader != req.BrokerID || len(p.ELR) == 0 && !missing(p.ISR, p.LastISR) {
+			continue
 		}
+		if p.Quorum > 0 {
+			change.ISR, change.LastISR, change.Quorum = p.ISR, without(p.LastISR, without(p.Replicas, p.ISR)), p.Quorum
+		}
+		records = append(records, change)
 	}
 	return records
 }

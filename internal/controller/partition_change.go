@@ -31,7 +31,7 @@ const (
 //     eligible leader replicas (ELR). They hold every committed record, because
 //     nothing is committed below that size. At or above it, the ELR is empty.
 //  3. The leader is elected from the ISR, or from the ELR if the ISR is empty. If none
-//     of them runs, the longest log may be chosen (longest_log.go).
+//     of them runs, the longest log may be chosen (last_isr.go, longest_log.go).
 //  4. The fields that changed go into the record.
 type partitionChange struct {
 	topic metadata.UUID
@@ -45,11 +45,18 @@ type partitionChange struct {
 	elr                bool // KIP-966 is on
 	// uncleanShutdown is a broker that lost its unflushed data, or NoLeader for none.
 	uncleanShutdown int32
+	// crashed is true if leaving has lost what it had not flushed, and nothing else.
+	crashed bool
+	// byMajority is true if the leader may commit without all flushes.
+	byMajority bool
+	// flushed is true if the leader has said that the ISR does not need the last ISR any more.
+	flushed bool
 	// chosen is set by build.
 	chosen choice
 
 	isr, replicas, removing, adding []int32
-	targetELR                       []int32
+	targetELR, lastISR              []int32
+	quorum                          int32
 	directories                     map[int32]metadata.UUID // those that change
 }
 
@@ -62,6 +69,7 @@ func (v *view) change(t *metadata.Topic, p *metadata.Partition) *partitionChange
 func (v *view) changes(t *metadata.Topic) partitionChange {
 	return partitionChange{
 		view: v, topic: t.ID, election: electOnline, minISR: v.minISR(t), elr: v.elrEnabled(),
+		byMajority:      v.commitsByMajority() && !v.uncleanElections(t.Name),
 		uncleanShutdown: metadata.NoLeader, leaving: metadata.NoLeader, returning: metadata.NoLeader,
 	}
 }
@@ -69,6 +77,7 @@ func (v *view) changes(t *metadata.Topic) partitionChange {
 // of returns a copy of c that starts from the state of p.
 func (c partitionChange) of(p *metadata.Partition) partitionChange {
 	c.old, c.isr, c.replicas, c.removing, c.adding, c.targetELR = p, p.ISR, p.Replicas, p.Removing, p.Adding, p.ELR
+	c.lastISR, c.quorum = p.LastISR, p.Quorum
 	c.endEligibility() // releases up to 0.4.0 kept the ELR through the first election after a restore
 	return c
 }
@@ -93,6 +102,7 @@ func (c *partitionChange) acceptable(broker int32) bool {
 func (c *partitionChange) build() *metadata.PartitionChangeRecord {
 	m := metadata.NewPartitionChangeRecord()
 	m.TopicID, m.PartitionID = c.topic, c.old.ID
+	c.keepLastISR()
 	c.completeReassignment()
 	c.populateELR()
 	c.elect(m)
@@ -104,6 +114,7 @@ func (c *partitionChange) build() *metadata.PartitionChangeRecord {
 	if m.ISR == nil && (len(c.isr) > 0 || c.elr) && !slices.Equal(c.isr, c.old.ISR) {
 		m.ISR = list(c.isr)
 	}
+	c.recordLastISR(m)
 	c.recordLastLeader(m)
 	c.recordAssignment(m)
 	if m.Empty() {
@@ -114,9 +125,9 @@ func (c *partitionChange) build() *metadata.PartitionChangeRecord {
 
 // completeReassignment completes a reassignment once its new replicas are in sync. If
 // the replica count shrinks, all remaining replicas must be in sync. Removed replicas
-// delete their logs, so min.insync.replicas others must have the committed records.
+// delete their logs, so min.insync.replicas others must have the committed records, on their disks.
 func (c *partitionChange) completeReassignment() {
-	if len(c.removing)+len(c.adding) == 0 {
+	if len(c.removing)+len(c.adding) == 0 || c.quorum > 0 {
 		return
 	}
 	isr, replicas := without(c.isr, c.removing), without(c.replicas, c.removing)
@@ -178,6 +189,9 @@ func (c *partitionChange) chooseLeader() choice {
 		return choice{leader: c.replicas[i]}
 	}
 	if running := slices.DeleteFunc(slices.Clone(c.replicas), func(id int32) bool { return !c.acceptable(id) }); len(running) > 0 {
+		if chosen, ok := c.chooseFromLastISR(running); ok {
+			return chosen
+		}
 		return c.chooseLongest(running)
 	}
 	if i := slices.IndexFunc(c.replicas, c.view.active); i >= 0 && c.election == electEmpty {

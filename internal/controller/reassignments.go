@@ -111,7 +111,7 @@ func beginReassignment(v *view, p *metadata.Partition, target []int32, anyFactor
 // cancelReassignment restores the original replicas. If none of them is in sync, this
 // is an unclean election, which the topic must allow.
 func cancelReassignment(v *view, t *metadata.Topic, p *metadata.Partition, change *partitionChange) error {
-	if len(p.Removing)+len(p.Adding) == 0 {
+	if !p.Reassigning() {
 		return protocol.NoReassignmentInProgress
 	}
 	unclean := v.uncleanElections(t.Name)

@@ -48,6 +48,7 @@ func Recover(img *metadata.Image, survivor int32, lost []int32) (*Recovery, erro
 			}
 			m.LeaderEpoch += raft.EpochGap
 			m.PartitionEpoch += raft.EpochGap
+			m.LastISR, m.Quorum = nil, 0
 			r.elect(name, m, survivor, lost)
 			if ComparesLogs(img, m.Replicas) {
 				r.Compared++

@@ -96,7 +96,7 @@ func (e *editor) partition(m *PartitionRecord) error {
 	}
 	e.putPartition(t, &Partition{
 		ID: m.PartitionID, Replicas: e.brokerLists.share(m.Replicas), Directories: e.dirLists.share(directories), ISR: e.brokerLists.share(m.ISR),
-		ELR: orNil(m.EligibleLeaderReplicas), LastKnownELR: orNil(m.LastKnownELR),
+		ELR: orNil(m.EligibleLeaderReplicas), LastKnownELR: orNil(m.LastKnownELR), LastISR: orNil(m.LastISR), Quorum: m.Quorum,
 		Removing: orNil(m.RemovingReplicas), Adding: orNil(m.AddingReplicas),
 		Leader: m.Leader, LeaderEpoch: m.LeaderEpoch, PartitionEpoch: m.PartitionEpoch,
 		Recovering: m.LeaderRecoveryState != 0,
@@ -156,7 +156,7 @@ func (e *editor) partitionChange(m *PartitionChangeRecord) error {
 		next.Recovering = m.LeaderRecoveryState != 0
 	}
 	if m.ISR != nil {
-		next.ISR = e.brokerLists.share(m.ISR)
+		next.ISR, next.LastISR, next.Quorum = e.brokerLists.share(m.ISR), e.brokerLists.share(m.LastISR), m.Quorum
 	}
 	replace(&next.Replicas, m.Replicas)
 	replace(&next.Removing, m.RemovingReplicas)

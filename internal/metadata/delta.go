@@ -64,7 +64,7 @@ func (d *Delta) UncleanElections() (n int) {
 			}
 			// The last replica of a move joins the ISR, and may be elected, in one change. And a
 			// comparison of logs may prove that a replica outside the ELR is complete.
-			if moved := len(was.Adding)+len(was.Removing) > 0; (moved || was.Incomplete()) && !is.Recovering {
+			if (was.Reassigning() || was.Incomplete() || was.Quorum > 0) && !is.Recovering {
 				continue
 			}
 			if !slices.Contains(was.ISR, is.Leader) && !slices.Contains(was.ELR, is.Leader) {

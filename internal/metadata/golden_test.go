@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"os"
 	"reflect"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -66,7 +67,7 @@ func checkGolden(t *testing.T, control bool, name string, version int16, raw []b
 		}
 		m, again = r, r.AppendTo(append([]byte(nil), 1, byte(r.APIKey()), byte(version)), version)
 	}
-	if got := java.String(reflect.ValueOf(m).Elem()); got != want {
+	if got := ownFields.ReplaceAllString(java.String(reflect.ValueOf(m).Elem()), ""); got != want {
 		t.Errorf("%x\ngot  %s\nwant %s", raw, got, want)
 	}
 	if !bytes.Equal(again, raw) {
@@ -86,6 +87,9 @@ func controlRecord(name string) controlValue {
 		"VotersRecord": &VotersRecord{},
 	}[name]
 }
+
+// ownFields matches the tagged fields that Kafka lacks, if they are empty.
+var ownFields = regexp.MustCompile(`, lastIsr=(null|\[]), quorum=0`)
 
 // java lists the differences of Kafka's classes.
 var java = schematest.Java{

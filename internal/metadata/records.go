@@ -72,6 +72,7 @@ func (p *Partition) record(topic UUID) *PartitionRecord {
 		PartitionID: p.ID, TopicID: topic, Replicas: p.Replicas, ISR: p.ISR, RemovingReplicas: p.Removing,
 		AddingReplicas: p.Adding, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
 		Directories: p.Directories, EligibleLeaderReplicas: p.ELR, LastKnownELR: p.LastKnownELR,
+		LastISR: p.LastISR, Quorum: p.Quorum,
 	}
 	if p.Recovering {
 		m.LeaderRecoveryState = 1

@@ -236,6 +236,9 @@ type PartitionRecord struct {
 	Directories            []recordschema.UUID
 	EligibleLeaderReplicas []int32
 	LastKnownELR           []int32
+	// LastISR and Quorum are Ottla's own.
+	LastISR []int32
+	Quorum  int32
 	// UnknownTags are tagged fields of a newer version, ascending.
 	UnknownTags []recordschema.Tag
 }
@@ -275,6 +278,12 @@ func (m *PartitionRecord) AppendTo(dst []byte, version int16) []byte {
 	if version >= 2 && m.LastKnownELR != nil {
 		known = append(known, recordschema.Tag{Number: 2, Value: recordschema.Nullable(nil, m.LastKnownELR, recordschema.AppendInt32s)})
 	}
+	if version >= 2 && m.LastISR != nil {
+		known = append(known, recordschema.Tag{Number: 10100, Value: recordschema.Nullable(nil, m.LastISR, recordschema.AppendInt32s)})
+	}
+	if version >= 2 && m.Quorum != 0 {
+		known = append(known, recordschema.Tag{Number: 10101, Value: kbin.AppendInt32(nil, m.Quorum)})
+	}
 	return recordschema.AppendTags(dst, known, m.UnknownTags)
 }
 
@@ -305,6 +314,10 @@ func (m *PartitionRecord) readFrom(r *recordschema.Reader, version int16) {
 			m.EligibleLeaderReplicas = recordschema.NullableList(r, (*recordschema.Reader).Int32)
 		case number == 2 && version >= 2:
 			m.LastKnownELR = recordschema.NullableList(r, (*recordschema.Reader).Int32)
+		case number == 10100 && version >= 2:
+			m.LastISR = recordschema.NullableList(r, (*recordschema.Reader).Int32)
+		case number == 10101 && version >= 2:
+			m.Quorum = r.Int32()
 		default:
 			return false
 		}
@@ -369,6 +382,9 @@ type PartitionChangeRecord struct {
 	Directories            []recordschema.UUID
 	EligibleLeaderReplicas []int32
 	LastKnownELR           []int32
+	// LastISR and Quorum are Ottla's own. They are set together with ISR, so a record of Kafka empties them.
+	LastISR []int32
+	Quorum  int32
 	// UnknownTags are tagged fields of a newer version, ascending.
 	UnknownTags []recordschema.Tag
 }
@@ -416,6 +432,12 @@ func (m *PartitionChangeRecord) AppendTo(dst []byte, version int16) []byte {
 	if version >= 1 && m.Directories != nil {
 		known = append(known, recordschema.Tag{Number: 8, Value: recordschema.Nullable(nil, m.Directories, recordschema.AppendUUIDs)})
 	}
+	if version >= 2 && m.LastISR != nil {
+		known = append(known, recordschema.Tag{Number: 10100, Value: recordschema.Nullable(nil, m.LastISR, recordschema.AppendInt32s)})
+	}
+	if version >= 2 && m.Quorum != 0 {
+		known = append(known, recordschema.Tag{Number: 10101, Value: kbin.AppendInt32(nil, m.Quorum)})
+	}
 	return recordschema.AppendTags(dst, known, m.UnknownTags)
 }
 
@@ -448,6 +470,10 @@ func (m *PartitionChangeRecord) readFrom(r *recordschema.Reader, version int16) 
 			m.LastKnownELR = recordschema.NullableList(r, (*recordschema.Reader).Int32)
 		case number == 8 && version >= 1:
 			m.Directories = recordschema.NullableList(r, (*recordschema.Reader).UUID)
+		case number == 10100 && version >= 2:
+			m.LastISR = recordschema.NullableList(r, (*recordschema.Reader).Int32)
+		case number == 10101 && version >= 2:
+			m.Quorum = r.Int32()
 		default:
 			return false
 		}

@@ -23,7 +23,8 @@ const OriginsKnown = "known"
 // release 0.9.0 or later. A topic without it may have producers that rely on acks=1 with only one replica in sync.
 const OriginsSafeAcks = "safe.acks"
 
-// HasDefaultMinISR tells whether nobody has chosen the min.insync.replicas of a topic, or relies on Kafka's rule for acks=1.
+// HasDefaultMinISR tells whether a topic has got its min.insync.replicas by default, and from release 0.9.0 or later.
+// Only such a topic refuses acks=1 below that minimum. The producers of other topics may rely on Kafka's rule.
 func (img *Image) HasDefaultMinISR(topic string) bool {
 	origins := img.Configs(ResourceConfigOrigins, topic)
 	return origins["min.insync.replicas"] == OriginSourceDefault && origins[OriginsSafeAcks] == "true"

@@ -83,9 +83,14 @@ type Partition struct {
 	ISR []int32
 	// ELR and LastKnownELR are KIP-966's eligible leader replicas.
 	ELR, LastKnownELR []int32
+	// LastISR is an earlier ISR, without the replicas that have lost their logs since. Any Quorum of them together
+	// have all committed records on their disks.
+	LastISR []int32
 	// Removing and Adding are the replicas that a reassignment removes and
 	// adds.
 	Removing, Adding []int32
+	// Quorum is 0 if there is no last ISR.
+	Quorum int32
 	// Leader is a broker id or NoLeader.
 	Leader int32
 	// LeaderEpoch grows with every change of the leader, PartitionEpoch with
@@ -115,7 +120,8 @@ func (p *Partition) Equal(q *Partition) bool {
 		p.PartitionEpoch == q.PartitionEpoch && p.Recovering == q.Recovering &&
 		slices.Equal(p.Replicas, q.Replicas) && slices.Equal(p.Directories, q.Directories) &&
 		slices.Equal(p.ISR, q.ISR) && slices.Equal(p.ELR, q.ELR) && slices.Equal(p.LastKnownELR, q.LastKnownELR) &&
-		slices.Equal(p.Removing, q.Removing) && slices.Equal(p.Adding, q.Adding)
+		slices.Equal(p.Removing, q.Removing) && slices.Equal(p.Adding, q.Adding) &&
+		slices.Equal(p.LastISR, q.LastISR) && p.Quorum == q.Quorum
 }
 
 // idKey returns the key of an id in a Map. Keys sort like the bytes of the ids.

@@ -88,7 +88,7 @@ type tally struct {
 func (t *tally) add(p *partition) {
 	t.led += boolValue(p.led)
 	t.held += boolValue(p.held)
-	t.reassigning += boolValue(p.led && len(p.Adding)+len(p.Removing) > 0)
+	t.reassigning += boolValue(p.led && p.Reassigning())
 	t.underReplicated += boolValue(p.underReplicated)
 	t.underMin += boolValue(p.underMin)
 	t.atMin += boolValue(p.atMin)

@@ -46,7 +46,7 @@ func TestReadOffsetIsATagThatOthersIgnore(t *testing.T) {
 }
 
 func TestFlushReport(t *testing.T) {
-	want := []Flushed{{[16]byte{1}, 2, 3, 4}, {[16]byte{5}, 6, 7, 8}}
+	want := []Flushed{{[16]byte{1}, 2, 3, 4, false}, {[16]byte{5}, 6, 7, 8, true}}
 	body := want[1].AppendTo(want[0].AppendTo(nil))
 	var got []Flushed
 	note := func(f Flushed) { got = append(got, f) }

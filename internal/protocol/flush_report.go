@@ -9,6 +9,8 @@ type Flushed struct {
 	Partition   int32
 	LeaderEpoch int32
 	Offset      int64
+	// Receipt means that the follower has only received the records. It is encoded by inverting the bits of Offset.
+	Receipt bool
 }
 
 const flushedLen = 16 + 4 + 4 + 8
@@ -18,6 +20,9 @@ func (f Flushed) AppendTo(body []byte) []byte {
 	w := writer{dst: append(body, f.Topic[:]...)}
 	w.int32(f.Partition)
 	w.int32(f.LeaderEpoch)
+	if f.Receipt {
+		f.Offset = ^f.Offset
+	}
 	w.int64(f.Offset)
 	return w.dst
 }
@@ -28,7 +33,11 @@ func ReadFlushReport(body []byte, each func(Flushed)) error {
 		return fmt.Errorf("%w: a FlushReport of %d bytes", ErrMalformed, len(body))
 	}
 	for r := (reader{src: body}); len(r.src) > 0; {
-		each(Flushed{Topic: r.uuid(), Partition: r.int32(), LeaderEpoch: r.int32(), Offset: r.int64()})
+		f := Flushed{Topic: r.uuid(), Partition: r.int32(), LeaderEpoch: r.int32(), Offset: r.int64()}
+		if f.Offset < 0 {
+			f.Offset, f.Receipt = ^f.Offset, true
+		}
+		each(f)
 	}
 	return nil
 }

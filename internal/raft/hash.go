@@ -73,6 +73,9 @@ func (h *hashes) run(ctx context.Context) {
 			sum := fnv.New64a()
 			var value []byte
 			for m := range job.records {
+				if p, ok := m.(*metadata.PartitionRecord); ok { // a voter of 0.8.0 does not keep these fields
+					p.LastISR, p.Quorum = nil, 0
+				}
 				value = metadata.AppendValueAt(value[:0], m, metadata.MaxLevel)
 				_, _ = sum.Write(value) // a hash never fails
 			}

@@ -30,6 +30,7 @@ func (m *Manager) Apply(img *metadata.Image, delta *metadata.Delta) error {
 	defer m.applying.Unlock()
 	defer m.flushNoted()
 	m.image.Store(img)
+	m.options.byMajority.Store(m.options.CommitsByMajority != nil && m.options.CommitsByMajority(img))
 	var errs []error
 	if !m.begun {
 		errs = append(errs, m.options.Storage.SettleTwins(func(id [16]byte) bool { return img.TopicByID(id) != nil }))

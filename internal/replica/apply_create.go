@@ -126,7 +126,7 @@ func (m *Manager) stateOf(dir metadata.UUID) dirState {
 // replica has the committed records.
 func (m *Manager) electable(part *metadata.Partition) bool {
 	id := m.options.NodeID
-	return slices.Contains(part.ISR, id) || slices.Contains(part.ELR, id) || part.Leader == metadata.NoLeader && slices.Contains(part.LastKnownELR, id)
+	return part.Electable(id) || part.Leader == metadata.NoLeader && slices.Contains(part.LastKnownELR, id)
 }
 
 // Lost tells whether a replica must not be elected: it has no log and must not begin an empty one, or it

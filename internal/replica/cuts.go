@@ -37,7 +37,7 @@ func (e elections) after(node int32, was, is *metadata.Partition) elections {
 	switch {
 	case slices.Contains(is.ISR, node), !slices.Contains(is.Replicas, node):
 		return allClean
-	case was != nil && slices.Contains(was.ELR, is.Leader):
+	case was != nil && slices.Contains(was.ELR, is.Leader), was != nil && slices.Contains(was.LastISR, is.Leader) && len(was.ISR) == 0 && !is.Recovering:
 		return max(e, someFromELR)
 	case slices.Contains(is.ELR, node):
 		return min(e, someFromELR)

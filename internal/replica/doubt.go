@@ -15,7 +15,7 @@ import (
 // has not reached. If it led, the followers would truncate their intact logs. So it steps back:
 //
 //  1. While the controller would elect it without comparing logs, the broker reports it as lost. That
-//     takes it out of the ISR and the ELR. The broker is not unfenced before.
+//     takes it out of the ISR, the ELR and the last ISR. The broker is not unfenced before.
 //  2. The broker then reports its log dir again. If no replica of the ISR and the ELR runs, the
 //     controller elects the longest log, and LogEnds counts only the intact part of this one.
 //  3. When the partition has a leader, the replica truncates its log to that part, and keeps the rest
@@ -70,7 +70,7 @@ func (m *Manager) logFailure(tp storage.TopicPartition, err error) {
 // stepsBack tells whether a replica that lacks records must be reported as lost. The last leader
 // must, unless the controller compares the logs before it elects.
 func (m *Manager) stepsBack(part *metadata.Partition, uncleanElections bool) bool {
-	if id := m.options.NodeID; slices.Contains(part.ISR, id) || slices.Contains(part.ELR, id) {
+	if part.Electable(m.options.NodeID) {
 		return true
 	}
 	return m.electable(part) && (m.options.ComparesLogs == nil || !m.options.ComparesLogs(m.image.Load(), part, uncleanElections))

@@ -122,7 +122,7 @@ func closed(c <-chan struct{}) bool {
 // durability.
 func testOptions(durable bool) *Options {
 	o := &Options{NodeID: self, Durability: config.PageCache, Metrics: new(metrics.Metrics), Log: quiet(), image: metadata.Empty, active: new(activeList), cuts: &cuts{elections: map[partitionID]elections{}}}
-	o.stopping = new(atomic.Bool)
+	o.stopping, o.byMajority = new(atomic.Bool), new(atomic.Bool)
 	o.Repairs = repairs.New(o.Log, time.Now)
 	if durable {
 		o.Durability = config.Fsync

@@ -22,8 +22,8 @@ type followerState struct {
 	connection uint32
 	// brokerEpoch is the follower's broker epoch in its last fetch, or -1 before the first.
 	brokerEpoch int64
-	// offset is its log end in that fetch, or -1.
-	offset int64
+	// offset and received are those of its last Position, or -1.
+	offset, received int64
 	// logStart is its log start in that fetch, or -1.
 	logStart int64
 	// leaderEnd is the leader's log end at that fetch. It is kept only while the replica is outside the
@@ -39,7 +39,7 @@ type followerState struct {
 }
 
 func newFollowerState(id int32) followerState {
-	return followerState{id: id, brokerEpoch: -1, offset: -1, logStart: -1, leaderEnd: math.MaxInt64, goal: -1, checked: -1}
+	return followerState{id: id, brokerEpoch: -1, offset: -1, received: -1, logStart: -1, leaderEnd: math.MaxInt64, goal: -1, checked: -1}
 }
 
 // stateOf returns nil if the broker is no follower. Called with mu held.
@@ -61,6 +61,8 @@ type Position struct {
 	// Offset is its log end. If it has reached the high watermark, the records
 	// below are as durable as the cluster's mode requires.
 	Offset int64
+	// Received may be above Offset. The follower has the records in between, but may not have flushed them.
+	Received int64
 	// LogStart is its log start on disk, which is durable in every mode.
 	LogStart int64
 	// Connection identifies the connection of the fetch. The leader numbers its connections from 1.
@@ -87,9 +89,10 @@ func (p *Partition) ReplicaFetched(from Member, at Position) error {
 	}
 	// A lower offset may be a late request of a closed connection. The follower's
 	// session must then repeat its position.
-	tell := at.Offset < r.offset
-	moved := at.Offset > r.offset
-	r.brokerEpoch, r.offset, r.logStart, r.connection = from.Epoch, at.Offset, at.LogStart, at.Connection
+	received := max(at.Received, at.Offset)
+	tell := at.Offset < r.offset || received < r.received
+	moved, got := at.Offset > r.offset, received > r.received
+	r.brokerEpoch, r.offset, r.received, r.logStart, r.connection = from.Epoch, at.Offset, received, at.LogStart, at.Connection
 	if !r.inSync {
 		p.approach(r, moved)
 	}
@@ -100,7 +103,7 @@ func (p *Partition) ReplicaFetched(from Member, at Position) error {
 		p.activate()
 	}
 	p.mu.Unlock()
-	if moved {
+	if moved || got {
 		p.advance()
 	}
 	if tell {

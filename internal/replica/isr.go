@@ -139,6 +139,7 @@ func (p *Partition) isrChanged() {
 	if p.role.is(leading) && p.state.source.Notified && p.proposal == nil {
 		p.propose(nil, nil)
 	}
+	p.proposeToDropLastISR()
 	if p.role.is(leading) && p.options.image().MayLackMarkers(p.state.source) {
 		p.endIdleRecovery() // transactions cannot commit until the recovery has ended
 	}

@@ -133,6 +133,7 @@ func (p *Partition) configure(c *config.Topic) {
 	next.config = c
 	p.state = &next
 	p.setDurability(c)
+	p.proposeToDropLastISR()
 	p.mu.Unlock()
 	p.advance()
 }

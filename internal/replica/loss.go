@@ -26,7 +26,7 @@ func (l *Loss) Disproved() bool { return l != nil && l.disproved.Load() }
 // that leader had all committed records on its disk.
 func (p *Partition) newLoss(was, m *metadata.Partition) *Loss {
 	l := &Loss{lastLeader: metadata.NoLeader}
-	if was == nil || was.Recovering || len(m.LastKnownELR) != 1 || !p.durable.Load() {
+	if was == nil || was.Recovering || was.MayHaveUnflushed() || len(m.LastKnownELR) != 1 || !p.durable.Load() {
 		return l
 	}
 	if id := m.LastKnownELR[0]; id == was.Leader || slices.Contains(was.ELR, id) {

@@ -51,6 +51,8 @@ type Options struct {
 	// ComparesLogs tells whether the controller would elect the last leader of a partition only if it
 	// has the longest log. It may be nil.
 	ComparesLogs func(img *metadata.Image, p *metadata.Partition, uncleanElections bool) bool
+	// CommitsByMajority tells whether all nodes know the rule of majority.go. It may be nil.
+	CommitsByMajority func(*metadata.Image) bool
 	// StoppedCleanly tells whether the last run has saved the end of each log. It may be nil.
 	StoppedCleanly func() bool
 	// Repairs is told of each damaged file that a replica has got over, and of the records that it has kept.
@@ -76,6 +78,8 @@ type Options struct {
 	cuts   *cuts
 	// stopping is set by Manager.Yield.
 	stopping *atomic.Bool
+	// byMajority is the last result of CommitsByMajority.
+	byMajority *atomic.Bool
 }
 
 // Replicator does the network part of replication (package replication). Its
@@ -152,6 +156,7 @@ func NewManager(o Options) *Manager {
 	m.image.Store(metadata.Empty())
 	m.deleted = topicsOnDisk(o.Storage)
 	m.options.image, m.options.active, m.options.stopping = m.image.Load, new(activeList), new(atomic.Bool)
+	m.options.byMajority = new(atomic.Bool)
 	m.options.cuts = &cuts{elections: map[partitionID]elections{}}
 	m.elected, m.moved = make(chan struct{}), make(chan struct{}, 1)
 	return m

@@ -69,7 +69,7 @@ func (p *Partition) AllEndAt(offset int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.role.is(leading) && !slices.ContainsFunc(p.followers, func(r followerState) bool {
-		return r.offset != offset && (r.inSync || r.proposed || slices.Contains(p.state.source.ELR, r.id))
+		return r.offset != offset && (r.proposed || p.state.source.Electable(r.id))
 	})
 }
 

@@ -201,7 +201,7 @@ func (p *Partition) LowWatermark() (int64, error) {
 	low := p.Log().SavedStartOffset()
 	for i := range p.followers {
 		r, source := &p.followers[i], p.state.source
-		if slices.Contains(source.ISR, r.id) || slices.Contains(source.ELR, r.id) || p.options.image().ReplicaActive(source, r.id) {
+		if source.Electable(r.id) || p.options.image().ReplicaActive(source, r.id) {
 			low = min(low, r.logStart)
 		}
 	}

@@ -21,9 +21,9 @@ import (
 //     having the records. With page-cache durability, that is the log end. With fsync durability, it
 //     advances in the flusher's next round. The marker of a transaction waits for that round in both
 //     modes.
-//  2. advance sets the high watermark to the lowest counting offset of the ISR (isr.go),
-//     unless the ISR is below min.insync.replicas (P16). It never moves it back
-//     (P10).
+//  2. advance sets the high watermark to the offset that all of the ISR (isr.go) have received, and that
+//     counts on enough of them (majority.go), unless the ISR is below min.insync.replicas (P16). It never
+//     moves it back (P10).
 //  3. Produce requests that wait for an offset that it has reached are
 //     answered, and fetches that wait for more are woken.
 //
@@ -68,7 +68,7 @@ type Partition struct {
 	active bool
 	// yielding is the number of calls of Check for which this leader still yields; see yield.go.
 	yielding int8
-	// held is true while the proposal waits for followers, and has not been sent.
+	// held is true while the proposal waits for followers or flushes, and has not been sent.
 	held bool
 	// promised is the end of the records that this node may have acknowledged with acks=1.
 	promised int64
@@ -261,21 +261,22 @@ func (p *Partition) advance() {
 	complete(reached, nil)
 }
 
-// nextHighWatermark returns the lowest counting offset of the maximal ISR (R6)
-// and of the replicas that are about to join it, -1 if the high watermark must
-// not move. Called with mu held.
+// nextHighWatermark returns -1 if the high watermark must not move. It also waits for the flushes of the replicas
+// that are about to join the ISR (R6). Called with mu held.
 func (p *Partition) nextHighWatermark() int64 {
 	if !p.role.is(leading) || p.state.underMinISR() {
 		return -1
 	}
-	next := p.counting
-	if flushed, marker := p.Log().UnflushedMarker(); marker {
-		next = min(next, flushed)
-	}
+	next := p.flushedByEnough()
 	for i := range p.followers {
-		if r := &p.followers[i]; r.counts() {
+		if r := &p.followers[i]; r.inSync {
+			next = min(next, r.received)
+		} else if r.counts() {
 			next = min(next, r.offset)
 		}
+	}
+	if p.state.source.Quorum > 0 && !p.lastISRWouldKeep(next) {
+		return -1
 	}
 	return next
 }
@@ -288,6 +289,9 @@ func (p *Partition) flushed(int64) {
 		p.counting = max(p.counting, p.Log().FlushedOffset())
 	}
 	p.follower.signalFlush()
+	if p.held {
+		p.offer()
+	}
 	p.mu.Unlock()
 	p.advance()
 }

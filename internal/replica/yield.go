@@ -58,8 +58,8 @@ func (p *Partition) yields() bool { return p.yielding > 0 || p.options.stopping.
 
 // mayBePassedOver tells whether a follower that has stopped may lead next, although this leader does not crash.
 func (p *Partition) mayBePassedOver() bool {
-	o := p.options
-	return o.DefaultMinISR != nil && (len(p.state.source.ELR) > 0 || o.NoController()) && o.DefaultMinISR(p.tp.Topic)
+	o, m := p.options, p.state.source
+	return o.DefaultMinISR != nil && (len(m.ELR) > 0 || m.Quorum > 0 && p.state.underMinISR() || o.NoController()) && o.DefaultMinISR(p.tp.Topic)
 }
 
 // mustGo tells whether the next change of the ISR may be followed by another leader.
@@ -87,9 +87,10 @@ func (p *Partition) lacking() (ids []int32) {
 	return ids
 }
 
-// offer has the proposal sent, or holds it back while it would let a follower lead too early.
+// offer has the proposal sent, or holds it back while it would let a follower lead or the last ISR end too early.
 func (p *Partition) offer() {
-	p.held = p.yielding > 0 && slices.ContainsFunc(p.lacking(), func(id int32) bool { return !p.proposal.removes(id) })
+	p.held = p.yielding > 0 && slices.ContainsFunc(p.lacking(), func(id int32) bool { return !p.proposal.removes(id) }) ||
+		p.role.is(leading) && p.dropsLastISRTooEarly()
 	if !p.held && p.options.Replicator != nil {
 		p.options.Replicator.Proposed(p)
 	}
@@ -150,14 +151,14 @@ func (m *Manager) AheadOfStopping(ctx context.Context, stopping []int32, limit i
 }
 
 // Ahead lists the partitions in which this leader has acknowledged a record that an electable follower
-// lacks. After Yield that is one in the ELR, unless the controller has not answered.
+// lacks. After Yield that is one outside the ISR, unless the controller has not answered.
 func (m *Manager) Ahead(limit int) []protocol.LogEnd { return ahead(m.All(), limit) }
 
 func ahead(partitions iter.Seq[*Partition], limit int) (ends []protocol.LogEnd) {
 	for p := range partitions {
 		p.mu.Lock()
 		lacks := func(r followerState) bool {
-			return (r.inSync || slices.Contains(p.state.source.ELR, r.id)) && p.lacksPromised(&r)
+			return p.state.source.Electable(r.id) && p.lacksPromised(&r)
 		}
 		if p.role.is(leading) && len(ends) < limit && slices.ContainsFunc(p.followers, lacks) {
 			ends = append(ends, protocol.LogEnd{TopicID: p.tp.TopicID, Partition: p.tp.Partition, LeaderEpoch: p.state.leaderEpoch, Offset: p.promised})

@@ -108,7 +108,7 @@ func (f *fetcher) longer(pause time.Duration) (next time.Duration, lasting bool)
 }
 
 func (f *fetcher) run(ctx context.Context) {
-	defer f.ahead.flushed.Close()
+	defer f.ahead.close()
 	<-f.wake // waits for the first partition
 	for {
 		err := f.connection(ctx)

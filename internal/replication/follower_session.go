@@ -66,8 +66,8 @@ func (fs *Followers) Partitions() int64 { return fs.partitions.Load() }
 //     divided equally among the partitions that are in sync. A produce request waits for all its
 //     partitions. Without that division, it would wait for its last partition while the follower
 //     fetched much newer records of the others.
-//  8. A follower that reads ahead gets the records after its log end, but only its flushed offset counts.
-//     Its reports raise that offset, also while a fetch waits (follower_report.go).
+//  8. A follower that reads ahead gets the records after its log end, but only its flushed offset counts as stored.
+//     Its reports raise both offsets, also while a fetch waits (follower_report.go).
 //  9. Such a follower may get further responses without a request (push.go).
 //
 // A follower cannot add a partition while its fetch waits. So an election on this
@@ -164,8 +164,10 @@ type Followed struct {
 	counted bool
 	// stored is the offset that counts for the high watermark. It is at most at.Offset.
 	stored int64
-	// checked is true once a read has found no divergence at the position. Wait touches neither this
-	// field nor stored, so Report may run beside it.
+	// received is the log end that the follower has named. A push raises at.Offset, but not this.
+	received int64
+	// checked is true once a read has found no divergence at the position. Wait touches none of
+	// these three fields, so Report may run beside it.
 	checked bool
 
 	// Read and Err are the result for the current request. Read is nil outside the queue.
@@ -287,7 +289,7 @@ func (s *FollowerSession) update(req *protocol.FetchRequest) {
 			if p.ReadOffset > max(0, p.FetchOffset) {
 				f.at.Offset, s.readsAhead = p.ReadOffset, true
 			}
-			f.stored, f.checked, f.maxBytes = p.FetchOffset, false, int(p.MaxBytes)
+			f.stored, f.received, f.checked, f.maxBytes = p.FetchOffset, f.at.Offset, false, int(p.MaxBytes)
 			s.enqueue(f)
 		}
 	}

@@ -72,7 +72,9 @@ func (f *fetcher) followPush() {
 func (f *fetcher) pushedTo(c *cursor, at replica.Position) {
 	c.told.Offset, c.told.LastEpoch = at.Offset, at.LastEpoch
 	f.ahead.add(c)
-	if !c.MustFlush() { // so no flush will cause the report
+	if !c.MustFlush() || f.ahead.receipts.due { // so no flush will cause the report soon
 		f.ahead.flushed.Ring()
+	} else {
+		f.ahead.receipts.wakeAt(c.overdue)
 	}
 }

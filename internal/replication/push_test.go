@@ -23,10 +23,12 @@ func TestFollowerOnlyReportsWhileItsLeaderPushes(t *testing.T) {
 	inBubble(t, func(x *fixture) {
 		log := x.followWithSlowDisk(1, 2).Log()
 		x.send(x.pushed(x.records(0, 0, 5, 0)))
+		x.wantReport("0@1/5 received")
 		x.wantReport("0@1/5")
 		// Two responses and a part of a length arrive at once.
 		second, last := x.pushed(x.records(0, 1, 5, 1), x.records(0, 2, 5, 1)), x.response(x.records(0, 3, 5, 3))
 		x.send(slices.Concat(x.pushed(), second, last[:3]))
+		x.wantReport("0@3/5 received")
 		x.wantReport("0@3/5")
 		if log.FlushedOffset() != 3 {
 			x.Errorf("%d is flushed", log.FlushedOffset())

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"ottla/internal/bell"
 	"ottla/internal/interbroker"
@@ -19,6 +20,7 @@ import (
 //  2. The fetch offset stays the offset that is durable. The log end goes into a tagged field, so a leader
 //     that ignored the field would still commit nothing too early.
 //  3. After each flush, a second goroutine reports the offsets that are durable now, on the same connection.
+//     While a flush is overdue, it also reports the offsets that it has received (receipts.go).
 //  4. While the dir has too many unflushed bytes, the fetcher waits for its flush (storage.FlushAhead).
 //
 // Rejected: a connection of their own for the reports. A report could then arrive after a later fetch, and
@@ -37,12 +39,26 @@ type readAhead struct {
 	// unreported lists the partitions whose log end the leader knows, but may not count yet.
 	unreported []*cursor
 	report     []byte
+	receipts   receipts
 }
 
 var flushReportAPI = interbroker.API{Key: protocol.FlushReport}
 
 // maxReportBytes ends a report. A leader limits the size of a request.
 const maxReportBytes = 64 << 10
+
+func (a *readAhead) open(polled bool, elapsed func() time.Duration) {
+	a.flushed, a.receipts.elapsed = bell.New(polled), elapsed
+	a.receipts.timer = time.AfterFunc(time.Hour, func() {
+		a.receipts.timed.Store(false)
+		a.flushed.Ring()
+	})
+}
+
+func (a *readAhead) close() {
+	a.receipts.timer.Stop()
+	a.flushed.Close()
+}
 
 // start begins the reports for a new connection, if its leader takes them. stop closes the connection, and
 // waits until they have ended.
@@ -74,8 +90,11 @@ func (a *readAhead) send(ctx context.Context, conn *interbroker.Conn) error {
 	defer a.sending.Unlock()
 	a.report = a.report[:0]
 	a.remove(a.reportOn)
-	if len(a.report) == 0 {
+	if a.report = a.receipts.appendTo(a.report, a.unreported); len(a.report) == 0 {
 		return nil
+	}
+	if len(a.report) >= maxReportBytes {
+		a.flushed.Ring() // for the next report
 	}
 	return conn.Tell(ctx, flushReportAPI, a.report)
 }
@@ -83,13 +102,15 @@ func (a *readAhead) send(ctx context.Context, conn *interbroker.Conn) error {
 // reportOn adds a partition to the report if it has news, and tells whether that is its last report.
 func (a *readAhead) reportOn(c *cursor) (done bool) {
 	if len(a.report) >= maxReportBytes {
-		a.flushed.Ring() // for the next report
 		return false
 	}
 	stored, ok := c.Stored(c.told.Offset)
 	if ok && stored > c.stored {
 		c.stored = stored
 		a.report = protocol.Flushed{Topic: c.key.topic, Partition: c.key.partition, LeaderEpoch: c.Epoch, Offset: stored}.AppendTo(a.report)
+	}
+	if c.stored >= c.awaited && c.stored < c.told.Offset {
+		a.receipts.awaitFlush(c)
 	}
 	return !ok || c.stored == c.told.Offset
 }
@@ -99,6 +120,7 @@ func (a *readAhead) add(c *cursor) {
 	if !c.unreported {
 		c.unreported, a.unreported = true, append(a.unreported, c)
 		a.waits.Store(true)
+		a.receipts.awaitFlush(c)
 	}
 }
 

@@ -21,14 +21,16 @@ func (x *fixture) followWithSlowDisk(isr ...int32) *replica.Partition {
 	return p
 }
 
-// wantReport reads a FlushReport. want is PARTITION@OFFSET/LEADEREPOCH.
+// wantReport reads a FlushReport. want is PARTITION@OFFSET/LEADEREPOCH, and " received" for a receipt.
 func (x *fixture) wantReport(want string) {
 	x.Helper()
 	const header = 10 // with an empty client id
 	fetch, got := x.correlation, ""
 	frame := x.readFrame()
 	x.correlation = fetch
-	x.must(protocol.ReadFlushReport(frame[header:], func(f protocol.Flushed) { got += fmt.Sprintf("%d@%d/%d", f.Partition, f.Offset, f.LeaderEpoch) }))
+	x.must(protocol.ReadFlushReport(frame[header:], func(f protocol.Flushed) {
+		got += fmt.Sprintf("%d@%d/%d%s", f.Partition, f.Offset, f.LeaderEpoch, map[bool]string{true: " received"}[f.Receipt])
+	}))
 	if key, _, _ := protocol.PeekRequestHeader(frame); key != protocol.FlushReport || got != want {
 		x.Fatalf("request %d reports %q, want %q", key, got, want)
 	}

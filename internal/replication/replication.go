@@ -16,7 +16,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/bell"
 	"ottla/internal/config"
 	"ottla/internal/interbroker"
 	"ottla/internal/iosched"
@@ -148,7 +147,7 @@ func (s *Service) fetcherOf(c *cursor) *fetcher {
 	if f == nil {
 		ctx, stop := context.WithCancel(s.ctx)
 		f = &fetcher{forgotten: map[key]bool{}, service: s, route: r, stop: stop, wake: make(chan struct{}, 1), cursors: map[key]*cursor{}}
-		f.ahead.flushed = bell.New(s.o.Polls)
+		f.ahead.open(s.o.Polls, s.o.Elapsed)
 		s.fetchers[r] = f
 		s.running.Go(func() { f.run(ctx) })
 	}

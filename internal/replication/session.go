@@ -59,6 +59,11 @@ type cursor struct {
 
 	// stored is the offset that the leader has last been told to count. It is at most told.Offset.
 	stored int64
+	// received is the offset of the last request or receipt.
+	received int64
+	// The flush up to awaited is overdue from the time overdue on.
+	awaited int64
+	overdue time.Duration
 	// unreported is true while the cursor is in readAhead.unreported.
 	unreported bool
 }
@@ -258,7 +263,7 @@ func (f *fetcher) name(c *cursor, maxBytes int32) {
 			return
 		}
 	}
-	flushing := c.flushing && c.inSession
+	flushing := (c.flushing || c.unreported && c.InSync()) && c.inSession
 	c.flushing = false
 	if c.held && c.inSession {
 		f.tell(c, c.told, c.stored, 0)
@@ -289,7 +294,7 @@ func (f *fetcher) tell(c *cursor, at replica.Position, stored int64, maxBytes in
 	if at.LogStart < c.told.LogStart { // the log has begun again at the base of the batch that contains its start
 		f.saveStartSoon(c)
 	}
-	c.inSession, c.told, c.stored, c.toldHeld = true, at, stored, maxBytes == 0
+	c.inSession, c.told, c.stored, c.received, c.toldHeld = true, at, stored, at.Offset, maxBytes == 0
 	p := protocol.FetchPartition{
 		Index: c.key.partition, CurrentLeaderEpoch: at.LeaderEpoch, FetchOffset: stored,
 		LastFetchedEpoch: at.LastEpoch, LogStartOffset: at.LogStart, MaxBytes: maxBytes,
