@@ -29,7 +29,8 @@ type partitionID = storage.TopicPartition
 type committedLog struct {
 	id         partitionID
 	start, end int64
-	batches    map[int64]batchID // by each of their offsets
+	batches    map[int64]batchID   // by each of their offsets
+	unflushed  map[int32]unflushed // by node
 	// groups is the state of __consumer_offsets below the offset folded.
 	groups map[string]*groupState
 	folded int64
@@ -46,7 +47,7 @@ func (l *committedLog) String() string { return fmt.Sprint(l.id.Topic, "-", l.id
 func (w *world) committedLog(id partitionID) *committedLog {
 	if w.logs[id] == nil {
 		w.logs[id] = &committedLog{
-			id: id, batches: map[int64]batchID{}, groups: map[string]*groupState{},
+			id: id, batches: map[int64]batchID{}, unflushed: map[int32]unflushed{}, groups: map[string]*groupState{},
 			writes: map[int64]write{}, markers: map[int64]marker{}, txnEnds: map[txnID]int64{},
 		}
 	}
@@ -177,8 +178,9 @@ func (m *machine) checkOffsets(v *replicaView, committed *committedLog) {
 	}
 	v.end, v.highWatermark, v.empty = end, highWatermark, empty
 	committed.end = max(committed.end, highWatermark)
+	m.checkMajority(r, log, kept)
 
-	if !m.plan.Durable() {
+	if !m.plan.Durable() || electable != nil && electable.MayHaveUnflushed() {
 		kept = end
 	}
 	if electable != nil {
@@ -299,7 +301,7 @@ func (w *world) atRest() error {
 }
 
 func (w *world) partitionAtRest(p described) error {
-	if p.Leader == metadata.NoLeader || len(p.ISR) < len(p.Replicas) || len(p.Adding)+len(p.Removing) > 0 {
+	if p.Leader == metadata.NoLeader || len(p.ISR) < len(p.Replicas) || p.Reassigning() {
 		return fmt.Errorf("not all replicas are in sync: %v", p)
 	}
 	if err := w.grown(p); err != nil {

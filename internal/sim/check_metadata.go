@@ -126,8 +126,8 @@ type described struct {
 }
 
 func (p described) String() string {
-	return fmt.Sprintf("%s-%d: leader %d, epochs %d/%d, replicas %v, ISR %v, ELR %v",
-		p.topic.Name, p.ID, p.Leader, p.LeaderEpoch, p.PartitionEpoch, p.Replicas, p.ISR, p.ELR)
+	return fmt.Sprintf("%s-%d: leader %d, epochs %d/%d, replicas %v, ISR %v, ELR %v, last ISR %v of %d",
+		p.topic.Name, p.ID, p.Leader, p.LeaderEpoch, p.PartitionEpoch, p.Replicas, p.ISR, p.ELR, p.LastISR, p.Quorum)
 }
 
 func (c *metadataChecker) checkPartition(p described) {
@@ -137,7 +137,10 @@ func (c *metadataChecker) checkPartition(p described) {
 	}
 	c.check("R3", sound, "the ISR lacks the leader, or has a broker that is fenced, eligible or no replica: %v", p)
 	c.checkFactor(p)
-	if len(p.ISR)+len(p.ELR) == 0 && len(p.LastKnownELR) > 0 {
+	if c.plan.Profile == plan.Pauses && p.topic.Name != workload.UncleanTopic {
+		c.check("R22", !p.Recovering, "an election was unclean: %v", p)
+	}
+	if p.Incomplete() && len(p.LastKnownELR) > 0 && (p.Quorum == 0 || len(p.LastISR) < int(p.Quorum)) {
 		c.lastResort(p, p.LastKnownELR[0])
 	}
 }
@@ -157,7 +160,7 @@ func (c *metadataChecker) checkStep(was *metadata.Partition, is described) {
 	c.check("R1", is.Leader == was.Leader || is.LeaderEpoch > was.LeaderEpoch, "broker %d led in the same epoch: %v", was.Leader, is)
 	c.check("R2", is.LeaderEpoch >= was.LeaderEpoch && is.PartitionEpoch > was.PartitionEpoch, "the epochs were %d/%d: %v", was.LeaderEpoch, was.PartitionEpoch, is)
 	// One change may remove the last eligible replica, as it registers, and elect the last leader.
-	if len(was.ISR) == 0 && len(was.ELR) == 1 && was.ELR[0] != is.Leader && slices.Index(was.LastKnownELR, is.Leader) == 0 &&
+	if is.Quorum == 0 && len(was.ISR) == 0 && len(was.ELR) == 1 && was.ELR[0] != is.Leader && slices.Index(was.LastKnownELR, is.Leader) == 0 &&
 		c.newest.Broker(was.ELR[0]).Epoch == c.newest.Offset {
 		c.lastResort(is, is.Leader)
 	}
@@ -173,6 +176,7 @@ func (c *metadataChecker) checkStep(was *metadata.Partition, is described) {
 		"leader-failover":  is.Leader != was.Leader && is.Leader != metadata.NoLeader,
 		"no-leader":        is.Leader != was.Leader && is.Leader == metadata.NoLeader,
 		"elr-election":     slices.Contains(was.ELR, is.Leader),
+		"quorum-election":  was.Quorum > 0 && len(was.ISR) == 0 && is.Leader != metadata.NoLeader && !is.Recovering && !slices.Contains(was.ELR, is.Leader),
 		"unclean-election": is.topic.Name == workload.UncleanTopic && is.Recovering && !was.Recovering,
 		"isr-shrink":       len(is.ISR) < len(was.ISR),
 		"isr-expand":       len(is.ISR) > len(was.ISR),

@@ -10,7 +10,7 @@ import (
 // says what each means.
 var invariants = []string{
 	"D1", "D2", "G1", "G2", "G3", "M1", "M2", "M5", "M6", "M8", "M11", "M12", "M14", "M15", "N1", "N2", "N3",
-	"P1", "P3", "P4", "P5", "P11", "P12", "R1", "R2", "R3", "R4", "R10", "R12", "R14", "R17", "R18", "T8",
+	"P1", "P3", "P4", "P5", "P11", "P12", "R1", "R2", "R3", "R4", "R10", "R12", "R14", "R17", "R18", "R21", "R22", "T8",
 }
 
 // unchecked are the other invariants of groups, metadata, logs and replication. A run sees
@@ -22,7 +22,7 @@ var unchecked = []string{
 
 // events are rare situations that the faults should bring about.
 var events = []string{
-	"controller-failover", "leader-failover", "no-leader", "isr-shrink", "isr-expand", "elr-election", "reassignment",
+	"controller-failover", "leader-failover", "no-leader", "isr-shrink", "isr-expand", "elr-election", "quorum-election", "reassignment",
 	"log-truncated", "log-damaged", "log-start-jumped", "node-gave-up", "liveness-mode", "beyond-guarantees",
 	"raft-lost", "raft-doubled", "raft-overtaken", "syncfs-held", "only-in-journal", "in-buffer", "unclean-election", "older-copy-noticed", "quorum-recovered",
 	"records-expired", "wrong-config-stored",
@@ -68,6 +68,7 @@ func emptyCoverage(p *plan.Plan) map[string]int {
 	list(coverage, "client:", workload.Kinds())
 	list(coverage, "fault:", plan.Kinds)
 	list(coverage, "fault:", plan.LoadKinds)
+	list(coverage, "fault:", plan.PauseKinds)
 	list(coverage, "operation:", plan.OperationKinds)
 	if p.Volume != nil {
 		coverage[latencyCheck] = 0

@@ -25,7 +25,7 @@ type disk struct {
 	mem                          *vfs.Mem
 	faults                       *vfs.Fault // of the running process
 	volume                       *volume    // nil: it has no queue
-	slow, full                   bool
+	slow, full, syncsPaused      bool
 	stalledTo, metadataStalledTo time.Time
 	// syncDelay is added to each fsync. With a burstInterval, changes wait for its next multiple.
 	syncDelay, burstInterval time.Duration
@@ -66,6 +66,9 @@ func (m *machine) awaitDisk(e vfs.Event) {
 	time.Sleep(time.Until(d.stalledTo))
 	if strings.HasPrefix(e.Path, metadataDir) {
 		time.Sleep(time.Until(d.metadataStalledTo))
+	}
+	for d.syncsPaused && e.Op&opSyncs != 0 && !strings.HasPrefix(e.Path, metadataDir) {
+		time.Sleep(20 * time.Millisecond)
 	}
 	for d.burstInterval > 0 && time.Since(m.began)%d.burstInterval > burstLength {
 		next := d.burstInterval - time.Since(m.began)%d.burstInterval

@@ -66,6 +66,10 @@ var injectors = map[plan.Kind]func(*machine, plan.Fault) func(){
 	plan.LastReplica:   (*machine).killLastReplica,
 
 	plan.UnfetchedLeader: (*machine).killLastReplica,
+	plan.PauseSyncs:      func(m *machine, _ plan.Fault) func() { return set(&m.disk.syncsPaused, true) },
+	plan.LateProposals:   func(m *machine, f plan.Fault) func() { return set(&m.proposalsHeldTo, time.Now().Add(f.For)) },
+	plan.TwoReplicas:     (*machine).twoReplicas,
+	plan.LastingBlackout: (*machine).lastingBlackout,
 
 	plan.LinkCut:     (*machine).cutLink,
 	plan.LinkStall:   (*machine).stallLink,

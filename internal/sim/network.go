@@ -84,6 +84,8 @@ func (c *nodeConn) Write(request []byte) (int, error) {
 	case key == kmsg.Fetch.Int16() && c.toBroker:
 		time.Sleep(time.Until(c.from.fetchesHeldTo))
 		time.Sleep(time.Until(c.to.unfetchedTo))
+	case key == kmsg.AlterPartition.Int16():
+		time.Sleep(time.Until(c.from.proposalsHeldTo))
 	case key == kmsg.WriteTxnMarkers.Int16():
 		kmsg.SkipTags(&r)
 		if req := (kmsg.WriteTxnMarkersRequest{Version: version}); req.ReadFrom(r.Src) == nil {

@@ -76,6 +76,8 @@ type world struct {
 	brokers  []int32 // of the first start
 	// fetchesHeldTo is the time until which no follower's Fetch leaves its node.
 	fetchesHeldTo time.Time
+	// proposalsHeldTo is the same for AlterPartition.
+	proposalsHeldTo time.Time
 	// unreachable is the address of the failed broker in liveness mode.
 	unreachable string
 	load        *workload.Workload

@@ -25,7 +25,7 @@ var lockOrder = []string{
 	"storage.Log.flushing",
 	"storage.journal.maintaining storage.dir.lowering",
 	"storage.Log.syncing storage.flusher.syncingJournaled storage.journal.mu storage.dir.writing storage.segment.sending storage.incompleteMark.mu",
-	"storage.bufferedFile.writing logfile.File.opening",
+	"storage.Log.naming storage.bufferedFile.writing logfile.File.opening",
 	"storage.reserve.mu",
 
 	// These locks guard only memory, although releasing a file under Log.mu may close a descriptor.

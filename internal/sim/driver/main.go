@@ -199,6 +199,8 @@ func (d *driver) draw(seed uint64) plan.Plan {
 		p.DrawMirror()
 	case d.durabilities || strings.HasPrefix(d.mutant, "durabilities-"):
 		p.DrawDurabilities()
+	case strings.HasPrefix(d.mutant, "pauses-"):
+		p.DrawProfile(plan.Pauses)
 	case d.mutant == "" && !d.delays && !damage || d.profile != "":
 		p.DrawProfile(cmp.Or(d.profile, plan.ProfileOf(seed)))
 	}

@@ -50,6 +50,22 @@ var mutantPlans = map[string]func(*plan.Plan){
 	"old-voters-return":          growOrRecover,
 	"recovery-keeps-epochs":      growOrRecover,
 
+	"pauses-move-counts-receipts":  pauseDuring(plan.TwoReplicas),
+	"pauses-move-ends-at-once":     pauseDuring(plan.TwoReplicas),
+	"pauses-lost-log-compared":     pauseDuring(plan.Wipe, plan.Blackout, plan.Kill),
+	"pauses-segment-named-at-once": func(p *plan.Plan) { p.Settings["log.roll.ms"] = "500" },
+	"pauses-minority-commits": func(p *plan.Plan) {
+		p.Settings["min.insync.replicas"] = "1"
+		repeatEpisode(p, plan.Fault{Kind: plan.LateProposals, For: 9 * time.Second},
+			plan.Fault{Kind: plan.Isolate, For: 9 * time.Second, Node: len(p.Roles)}, plan.Fault{Kind: plan.Isolate, For: 9 * time.Second, Node: len(p.Roles) - 1})
+	},
+	// The isolated leader has records of a higher epoch than those that the next one commits.
+	"pauses-old-epoch-commits": func(p *plan.Plan) {
+		p.Clients, p.Pace = []string{"producer"}, 300*time.Millisecond
+		repeatEpisode(p, plan.Fault{Kind: plan.Seesaw, For: 3 * time.Second}, plan.Fault{Kind: plan.LateProposals, At: 2800 * time.Millisecond, For: 6 * time.Second},
+			plan.Fault{Kind: plan.Isolate, At: 2800 * time.Millisecond, For: 6 * time.Second, Node: plan.Leader})
+	},
+
 	"stale-isr-believed":            drawRecovery,
 	"first-replica-elected":         drawRecovery,
 	"cut-below-high-watermark-only": crashOnlyCopy,
@@ -165,6 +181,33 @@ func repeatFault(p *plan.Plan, f plan.Fault, interval time.Duration) {
 	p.Faults, p.Operations, p.Lasting = nil, nil, nil
 	for f.At = time.Second; f.At < p.Duration; f.At += interval {
 		p.Faults = append(p.Faults, f)
+	}
+}
+
+// repeatEpisode replaces the faults of a plan by the same ones every twelve seconds.
+func repeatEpisode(p *plan.Plan, faults ...plan.Fault) {
+	p.Faults, p.Lasting, p.Duration = nil, nil, 48*time.Second
+	for at := time.Second; at < p.Duration; at += 12 * time.Second {
+		for _, f := range faults {
+			f.At, f.Seed = f.At+at, p.Seed+uint64(len(p.Faults))
+			p.Faults = append(p.Faults, f)
+		}
+	}
+}
+
+// pauseDuring lets one broker have faults, while the disk of another one pauses. A kill keeps the third one away.
+func pauseDuring(kinds ...plan.Kind) func(*plan.Plan) {
+	return func(p *plan.Plan) {
+		p.Lossy = len(p.Roles)
+		faults := []plan.Fault{{Kind: plan.PauseSyncs, For: 2 * time.Second, Node: p.Lossy - 1}}
+		for _, kind := range kinds {
+			f := plan.Fault{Kind: kind, At: 700 * time.Millisecond, For: time.Second, Node: p.Lossy}
+			if kind == plan.Kill {
+				f.For, f.Node = 8*time.Second, p.Lossy-2
+			}
+			faults = append(faults, f)
+		}
+		repeatEpisode(p, faults...)
 	}
 }
 

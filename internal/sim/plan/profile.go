@@ -16,11 +16,12 @@ const (
 	Sick     Profile = "sick"     // one sick node of three at a time; writes must go on (N1)
 	Overload Profile = "overload" // no sick node; none may be demoted (N2)
 	Volumes  Profile = "volumes"  // many partitions on slow, equal volumes; latency must return to normal
+	Pauses   Profile = "pauses"   // nodes fail while a disk pauses; no election may be unclean (R22)
 	Recovery Profile = "recovery" // events coincide, and an operator follows the remedies; no intact record may be lost
 )
 
 // Profiles lists all profiles.
-var Profiles = []Profile{Mixed, Sick, Overload, Volumes, Recovery}
+var Profiles = []Profile{Mixed, Sick, Overload, Volumes, Pauses, Recovery}
 
 // The parts of an overload. They are planned like faults.
 const (
@@ -40,7 +41,7 @@ var sickKinds = []Kind{
 
 // ProfileOf returns the usual profile of a seed. Volumes takes too long to be one.
 func ProfileOf(seed uint64) Profile {
-	return cmp.Or(map[uint64]Profile{3: Sick, 7: Overload}[seed%10], Mixed)
+	return cmp.Or(map[uint64]Profile{3: Sick, 5: Pauses, 7: Overload}[seed%10], Mixed)
 }
 
 // DrawProfile replaces the cluster and the faults of a mixed plan. Most settings and clients stay.
@@ -55,6 +56,8 @@ func (p *Plan) DrawProfile(profile Profile) {
 		p.drawSick(r)
 	case Volumes:
 		p.drawVolumes(r)
+	case Pauses:
+		p.drawPauses(r)
 	case Recovery:
 		p.drawRecovery(r)
 	default:

@@ -206,3 +206,16 @@ func (w *Workload) Alternate(ctx context.Context, replicas []int32, pause time.D
 		}
 	}
 }
+
+// Assign tries once to reassign partition 0 of Topic.
+func (w *Workload) Assign(ctx context.Context, replicas []int32) {
+	c := w.newClient("assigner", -1)
+	if !c.note(c.connect(ctx)) {
+		return
+	}
+	defer c.kafka.Close()
+	var req kadm.AlterPartitionAssignmentsReq
+	req.Assign(Topic, 0, replicas)
+	_, err := c.admin().AlterPartitionAssignments(ctx, req)
+	c.note(err)
+}
