@@ -167,8 +167,8 @@ test-tools: peers ## test the programs that measure Ottla and build its releases
 	cd bench && $(GO) test -count=1 ./...
 	cd tools/dist && $(GO) test -count=1 ./...
 
-powerloss: peers ## 20 power losses under load (as root on Linux), and a check that the test can fail
-	cd interop && OTTLA_POWERLOSS=$(or $(CYCLES),20) $(GO) test -v -count=1 -timeout 20m -run 'TestPowerLoss|TestCut' ./crash
+powerloss: peers ## 20 power losses under load, of one node and of three (as root on Linux), and a check that the test can fail
+	cd interop && $(LONG) OTTLA_POWERLOSS=$(or $(CYCLES),20) $(GO) test -v -count=1 -timeout 40m -run 'TestPowerLoss|TestCut' ./crash
 
 sim-short: ## simulate the kept plans and fixed seeds
 	$(SIM) -plans 'internal/sim/testdata/*.json' -first 0 -seeds 45 -twice 5
