@@ -22,11 +22,11 @@ type cloudOptions struct {
 	set     []string
 	profile string
 
-	slow       float64
-	fileSystem volume.FileSystem // empty: that of the case
-	partitions int
-	timeline   bool
-	logs       string
+	slow             float64
+	fileSystem       volume.FileSystem // empty: that of the case
+	partitions       int
+	timeline, pauses bool
+	logs             string
 }
 
 // cloudDefaults replace the defaults of other flags.
@@ -59,6 +59,7 @@ func (o *cloudOptions) addFlags(f *flag.FlagSet) {
 	})
 	f.StringVar(&o.profile, "profile", "", "with -cloud: `folder` for a CPU profile of Ottla's first node in each case")
 	f.StringVar(&o.logs, "logs", "", "with -cloud: `folder` for the logs of the nodes in each case")
+	f.BoolVar(&o.pauses, "pauses", false, "with -cloud: let the volumes pause in all cases, as they do in omb-pauses")
 	f.BoolVar(&o.timeline, "timeline", false, "with -cloud: print the longest wait and the work of each volume for each second")
 	f.Float64Var(&o.slow, "slow", 1, "with -cloud: slow the volumes, the rates and the linger by this `factor`, so that fewer cores suffice;\n"+
 		"-rate and the names of the cases have the rates before that")

@@ -27,6 +27,8 @@ type cloudCase struct {
 	shape    *shape
 	event    event
 	restarts bool
+	// pauses lets each volume pause now and then.
+	pauses bool
 	// consumers read what is produced.
 	consumers bool
 	// style is that of the producers. The evaluators' loads also have a group with as many consumers.
@@ -135,6 +137,9 @@ func (c cloudCase) complete(o *cloudOptions, figures testCase) *cloudCase {
 	c.readAheadKiB, c.fileSystem = cmp.Or(c.readAheadKiB, smallReadAhead), cmp.Or(c.fileSystem, o.fileSystem, volume.XFS)
 	c.slow = cmp.Or(c.slow, o.slow)
 	c.limits = cmp.Or(c.limits, volume.Slowed(c.slow))
+	if c.pauses || o.pauses {
+		c.limits = c.limits.Pausing()
+	}
 	if o.fileSystem != "" {
 		c.about += ", " + string(o.fileSystem)
 	}

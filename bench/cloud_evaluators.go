@@ -25,9 +25,11 @@ func evaluatorLoads() []cloudCase {
 	drain, retention := load("drain", "beside a backlog that is read once", 48, 4, evaluatorNoKeys), load("retention", "when retention begins to delete", cloudPartitions, 4, evaluatorNoKeys)
 	drain.beside, retention.beside = drainBacklog, beginRetention
 	retention.topic = map[string]string{"segment.bytes": retentionConfigs["segment.bytes"]}
+	pauses := load("pauses", "on volumes that pause", 48, 4, evaluatorNoKeys)
+	pauses.pauses = true
 	return []cloudCase{
 		load("4", "no keys", 48, 4, evaluatorNoKeys), load("50", "no keys", 288, 50, evaluatorNoKeys), load("50-keys", "keys", 288, 50, evaluatorKeys),
-		drain, retention,
+		drain, retention, pauses,
 	}
 }
 

@@ -6,6 +6,7 @@
 package volume
 
 import (
+	"math/rand/v2"
 	"sync"
 	"time"
 )
@@ -28,6 +29,8 @@ const (
 type Limits struct {
 	OperationsPerSecond, BytesPerSecond float64
 	Latency, Burst                      time.Duration
+	// The volume completes nothing for Pause, once in each PausePeriod and at a random time. 0 means never.
+	Pause, PausePeriod time.Duration
 }
 
 // Lifted makes a volume as fast as the machine, to prepare a measurement quickly.
@@ -39,6 +42,12 @@ func Slowed(factor float64) Limits {
 		OperationsPerSecond: OperationsPerSecond / factor, BytesPerSecond: BytesPerSecond / factor,
 		Latency: time.Duration(factor * float64(latency)), Burst: time.Duration(factor * float64(burst)),
 	}
+}
+
+// Pausing returns the limits of a volume that pauses for the time of 25 operations, 2 % of the time.
+func (l Limits) Pausing() Limits {
+	l.Pause, l.PausePeriod = 25*l.Latency, 50*25*l.Latency
+	return l
 }
 
 // Counters are the operations that a volume has completed.
@@ -62,6 +71,8 @@ type queue struct {
 	limits            Limits
 	operations, bytes time.Time // when each limit has allowed all operations so far
 	counters          Counters
+	// seed makes the pauses of this volume differ from those of the others.
+	seed uint64
 }
 
 // admit returns when an operation of n bytes that arrives now is complete.
@@ -74,7 +85,21 @@ func (q *queue) admit(now time.Time, n int) time.Time {
 	saved := now.Add(-q.limits.Burst)
 	q.operations = later(q.operations, saved).Add(seconds(1 / q.limits.OperationsPerSecond))
 	q.bytes = later(q.bytes, saved).Add(seconds(float64(n) / q.limits.BytesPerSecond))
-	return later(now, later(q.operations, q.bytes)).Add(q.limits.Latency)
+	return q.afterPause(later(now, later(q.operations, q.bytes)).Add(q.limits.Latency))
+}
+
+// afterPause returns the end of the pause that includes t, or else t.
+func (q *queue) afterPause(t time.Time) time.Time {
+	l := q.limits
+	if l.Pause == 0 {
+		return t
+	}
+	period := t.Truncate(l.PausePeriod)
+	random := rand.New(rand.NewPCG(q.seed, uint64(period.UnixNano())))
+	if begins := period.Add(time.Duration(random.Int64N(int64(l.PausePeriod - l.Pause)))); !t.Before(begins) {
+		return later(t, begins.Add(l.Pause))
+	}
+	return t
 }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
@@ -97,7 +122,7 @@ func (q *queue) count(operations, bytes *float64, n int) {
 func (q *queue) limit(l Limits) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.limits = l
+	q.limits, q.seed = l, rand.Uint64()
 }
 
 func (q *queue) completed() Counters {

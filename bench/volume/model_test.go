@@ -22,7 +22,7 @@ func TestQueue(t *testing.T) {
 		{"slow, below the limits", Slowed(6), 10, 4 << 10, 6 * time.Millisecond},
 		{"slow operations", Slowed(6), 1000, 4 << 10, 1406 * time.Millisecond},
 		{"slow bandwidth", Slowed(6), 1000, 256 << 10, 11406 * time.Millisecond},
-		{"a latency of its own", Limits{3000, BytesPerSecond, 20 * time.Millisecond, burst}, 6000, 4 << 10, 1920 * time.Millisecond},
+		{"a latency of its own", Limits{OperationsPerSecond: 3000, BytesPerSecond: BytesPerSecond, Latency: 20 * time.Millisecond, Burst: burst}, 6000, 4 << 10, 1920 * time.Millisecond},
 		{"lifted", Lifted, 6000, 256 << 10, 0},
 	} {
 		q := queue{limits: c.limits}
@@ -70,5 +70,26 @@ func TestStore(t *testing.T) {
 		if err := s.read(got[from:], from); err != nil || !bytes.Equal(got[from:], want[from:]) {
 			t.Fatalf("wrong bytes after writing %d at %d (%v)", len(p), at, err)
 		}
+	}
+}
+
+func TestVolumePausesForTwoPercentOfTheTime(t *testing.T) {
+	var firstPauses []time.Time
+	for seed := range uint64(2) {
+		q, delayed, longest := queue{limits: Slowed(1).Pausing(), seed: seed}, 0, time.Duration(0)
+		begin := time.Unix(0, 0).Truncate(q.limits.PausePeriod)
+		for now := begin; now.Sub(begin) < 8*q.limits.PausePeriod; now = now.Add(latency) {
+			if wait := q.afterPause(now).Sub(now); wait > 0 {
+				if delayed, longest = delayed+1, max(longest, wait); delayed == 1 {
+					firstPauses = append(firstPauses, now)
+				}
+			}
+		}
+		if delayed != 8*25 || longest > 25*latency {
+			t.Errorf("%d of 10,000 operations are delayed, by up to %v", delayed, longest)
+		}
+	}
+	if firstPauses[0].Equal(firstPauses[1]) {
+		t.Error("two volumes pause together")
 	}
 }
