@@ -55,9 +55,20 @@ func (c *partitionChange) chooseLongest(running []int32) choice {
 	}
 	return choice{
 		leader: longest, alone: true, unclean: !ends.ProvesComplete(longest, c.replicas),
-		// While a partition recovers, another replica may have led since the recorded one.
-		followsLastLeader: last != nil && (allRun || intact(last[0]) && !c.old.Recovering) && !c.mayLackMarkers(last[0]),
+		followsLastLeader: last != nil && c.comparesLastLeader(last[0], ends) && !c.mayLackMarkers(last[0]),
 	}
+}
+
+// comparesLastLeader tells whether the logs that are compared include that of the last leader. While a partition
+// recovers, any replica may have led since the recorded one, and an empty log may have replaced that replica's.
+func (c *partitionChange) comparesLastLeader(recorded int32, ends protocol.LogEnds) bool {
+	if !c.old.Recovering {
+		return c.allRun() || ends[recorded].Doubt == nil
+	}
+	return c.allRun() && !slices.ContainsFunc(c.replicas, func(id int32) bool {
+		end, told := ends[id]
+		return told && (end.Doubt != nil || end.LastEpoch < 0)
+	})
 }
 
 // incomplete tells whether the change leaves the ISR and the ELR empty.

@@ -174,3 +174,17 @@ func TestElectLeadersGivesUpOnASilentBroker(t *testing.T) {
 		}
 	})
 }
+
+// The recorded leader is only the likeliest one then, and may lack the marker of an aborted transaction.
+func TestSurvivorOfAQuorumIsBehindIfAnotherLogIsEmpty(t *testing.T) {
+	all := []int32{1, 2, 3}
+	for want, third := range map[string]protocol.LogEnd{"1": endAt(4, 8), "1 behind": endAt(-1, 0)} {
+		p := metadata.PartitionRecord{Replicas: all, ISR: all, Leader: 1}
+		forgetISR(&p, []int32{2, 3})
+		v := withLogEnds(t, all, p, nil, protocol.LogEnds{1: endAt(4, 9), 2: endAt(4, 9), 3: third})
+		topic := v.img.TopicByName("t")
+		if got := outcomeOf(v.change(topic, topic.Partition(0))); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
