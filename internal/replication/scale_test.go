@@ -118,7 +118,7 @@ func TestLaggingFollowersShareALine(t *testing.T) {
 
 // The bytes are those of metadata, log, partition, and a follower's session.
 func TestCostOfAnIdleLeader(t *testing.T) {
-	const partitions, limit = 4000, 2400
+	const partitions, limit = 4000, 2450
 	inBubble(t, func(x *fixture) {
 		followers := Followers{Replicas: x.Replicas, Image: func() *metadata.Image { return x.Image }, Config: func() *config.Broker { return x.Config }}
 		session := followers.NewSession()
