@@ -18,6 +18,8 @@ type flushJob struct {
 	newFolder  bool
 	path       string
 	unnamed    *segment
+	// earlierNames is true if the name of the segment before unnamed may not be durable.
+	earlierNames bool
 }
 
 type flushSegment struct {
@@ -119,6 +121,7 @@ func (l *Log) capture() (flushJob, error) {
 	job := flushJob{
 		log: l, generation: l.generation, end: l.end, names: l.names, path: l.path, unnamed: l.unnamed,
 		syncNames: l.names != l.flushState.namesSynced, files: l.flushState.newFiles, newFolder: l.flushState.newFolder,
+		earlierNames: l.unnamed != nil && l.names > l.flushState.namesSynced+1,
 	}
 	for _, s := range l.segments {
 		if s.synced == s.size {
@@ -139,6 +142,11 @@ func (j *flushJob) run() error {
 	for _, s := range j.segments {
 		if err := s.file.Sync(); err != nil {
 			return j.log.dir.fail(err)
+		}
+	}
+	if j.earlierNames {
+		if err := j.runNames(); err != nil {
+			return err
 		}
 	}
 	if err := j.name(); err != nil {

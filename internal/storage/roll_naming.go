@@ -17,13 +17,12 @@ import (
 // Rejected: a recovery that accepts an incomplete segment before the last. It would have to tell that from damage
 // and from compaction, and replay the journal into segments that may have been compacted since.
 
-// mayRollUnnamed tells whether the active segment can be followed by an unnamed one. Its own name must be durable,
-// or the log could begin with the later segment. The caller holds write.
+// mayRollUnnamed tells whether a roll would have to sync, and can leave that to the flusher. The caller holds write.
 func (l *Log) mayRollUnnamed() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.active()
-	return l.dir.flusher != nil && l.durable() && l.names == l.flushState.namesSynced && s.size > s.synced
+	return l.dir.flusher != nil && l.unnamed == nil && s.size > 0 && (s.size > s.synced || l.names != l.flushState.namesSynced)
 }
 
 // lastNamed returns the last segment that a start would find. The caller holds mu.
@@ -48,7 +47,8 @@ func (l *Log) nameActive() error {
 	return l.syncFiles()
 }
 
-// name renames the segment that was unnamed at the capture, if there is one. The job's segments must be synced.
+// name renames the segment that was unnamed at the capture, if there is one. The job's segments must be synced,
+// and so must the earlier names in the folder. Otherwise a log could begin with its second segment.
 func (j *flushJob) name() error {
 	l, s := j.log, j.unnamed
 	if s == nil {

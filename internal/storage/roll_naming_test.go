@@ -40,6 +40,25 @@ func TestRollLeavesItsSyncToTheFlusher(t *testing.T) {
 	r.afterCrash(0).want(0, "first", "old", "new")
 }
 
+func TestFirstRollOfANewLogLeavesItsSyncToo(t *testing.T) {
+	r, c := newBufferRig(t, 1, 16), testConfig()
+	c.SegmentBytes = int32(r.log(0).Size())
+	l := must(r.m.Create(TopicPartition{Topic: "t", TopicID: [16]byte{1}, Partition: 1}, c, [16]byte{}))(t)
+	r.acksAll(1, "old")
+	r.must(r.tryAcksAll(1, "new"))
+	if l.unnamed == nil {
+		t.Fatal("the roll has synced the log")
+	}
+	r.afterCrash(0).want(1, "old")
+	r.fs.Add(vfs.Rule{Op: vfs.OpRename, Hook: func(vfs.Event) {
+		if _, err := r.lost().Stat("/data/t-1/" + logfile.SegmentName(0, logfile.LogSuffix)); err != nil {
+			t.Errorf("the second segment gets its name before the first one is durable: %v", err)
+		}
+	}})
+	r.round()
+	r.afterCrash(0).want(1, "old", "new")
+}
+
 func TestUnnamedSegmentTakesNothingThatMustSurviveAKill(t *testing.T) {
 	r := newRolledRig(t)
 	r.append(0, "1")
