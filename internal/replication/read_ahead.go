@@ -51,7 +51,9 @@ func (a *readAhead) open(polled bool, elapsed func() time.Duration) {
 	a.flushed, a.receipts.elapsed = bell.New(polled), elapsed
 	a.receipts.timer = time.AfterFunc(time.Hour, func() {
 		a.receipts.timed.Store(false)
-		a.flushed.Ring()
+		if a.waits.Load() {
+			a.flushed.Ring()
+		}
 	})
 }
 
