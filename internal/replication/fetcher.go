@@ -34,7 +34,7 @@ import (
 //     time, always hold a partition instead of waiting for its flush. Also hold it while the background
 //     flushes are far behind.
 //
-// So a request never lets the high watermark pass records that must be durable and are not. A partition
+// So a request never counts records as durable that are not. A partition
 // that fails leaves the session for a pause, and the others go on.
 //
 // Rejected: taking a held partition out of the session. The leader would take that for a corrupt batch.

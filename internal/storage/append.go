@@ -21,8 +21,8 @@ type AppendOptions struct {
 	Origin record.Origin
 	// Txn applies to transactional batches and markers.
 	Txn TxnCheck
-	// AwaitsFlush promises that in a durable log the writer is answered only after the flush, as
-	// with acks=all. Only then may the batches wait in the buffer, where a kill would lose them.
+	// AwaitsFlush promises that in a durable log the writer is answered only after a majority of the replicas has
+	// flushed, as with acks=all. Only then may the batches wait in the buffer, where a kill would lose them.
 	AwaitsFlush bool
 }
 

@@ -14,9 +14,9 @@ import (
 // to write nor to read it. Also, the kernel would hold a dirty file for each log, and write them all every
 // 30 seconds. The journal's next write would wait behind them.
 //
-//  1. An append waits here only if nobody is answered before its flush. The flusher copies it from here
-//     to the journal, and readers find it here too (bufferedFile). So kill -9 loses no acknowledged
-//     record.
+//  1. An append waits here only if nobody is answered before a majority of the replicas has flushed it. So
+//     kill -9 loses no acknowledged record. The flusher copies it from here to the journal, and readers find it
+//     here too (bufferedFile).
 //  2. The next sync of the segment writes the bytes. Usually a checkpoint of the journal does that
 //     sync.
 //  3. When the buffer gets full before that, the logs with the most waiting bytes are synced early. An

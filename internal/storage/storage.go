@@ -31,7 +31,7 @@
 //  1. Appended: the record is below Log.end. The goroutine of the producer's connection, or a
 //     follower's fetcher, has written it to the page cache or put it into the buffer. In the page
 //     cache it survives a kill of the process, and in the buffer it does not. A power loss may take it
-//     from either. So a record waits in the buffer only if nobody is answered before it is flushed.
+//     from either. So a record waits in the buffer only if nobody is answered before a majority has flushed it.
 //  2. Flushed: the record is below flushState.flushed. A goroutine of the flusher has copied it to
 //     a frame of the journal, and that frame and all earlier ones are durable. It survives a kill and a
 //     power loss, but its segment may lack it until the next start replays the journal. In a durable
