@@ -19,6 +19,16 @@ func (c *cluster) tryRecover(id int32, execute bool) (*datadir.Recovery, error) 
 	return Recover(c.Context(), load(c, slices.Concat(c.set, []string{fmt.Sprint("node.id=", id)}, c.own[id])...), w.env(), execute)
 }
 
+// awaitFlushed waits until a node has t-0 on its disk up to an offset. An answer promises only the
+// disks of a majority, so a test that keeps a single disk has to wait for that one.
+func (c *cluster) awaitFlushed(id int32, offset int64) {
+	c.Helper()
+	c.await(fmt.Sprint("the flush of node ", id), func() bool {
+		p, _ := c.nodes[id].replicas.Partition("t", 0)
+		return p.Log().FlushedOffset() >= offset
+	})
+}
+
 func (c *cluster) mustRecover(id int32, execute bool) *datadir.Recovery {
 	c.Helper()
 	r, err := c.tryRecover(id, execute)
@@ -159,6 +169,7 @@ func TestPowerLossDuringRecovery(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.place("t", 1, 2, 3)
 		c.connect(1).mustProduce("t", 0, "x")
+		c.awaitFlushed(3, 1)
 		c.kill(1, 2, 3)
 		w, disks := c.world(3), make(chan *vfs.Mem, 100)
 		mem := w.mem

@@ -62,6 +62,7 @@ func TestRecoveryMovesToANodeThatHasItsDisk(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.place("t", 1, 2, 3)
 		c.connect(1).mustProduce("t", 0, "x")
+		c.awaitFlushed(2, 1)
 		c.powerOff(1, 2, 3)
 		c.setDisk(1, vfs.NewMem())
 		_, err := c.tryRecover(1, true)
