@@ -61,9 +61,7 @@ func TestEvictionRestartAndElectionKeepTheLogStart(t *testing.T) {
 		r.create()
 		r.send(40)
 		r.deleteRecords(7)
-		for _, id := range allThree {
-			r.await("an eviction on each replica", func() bool { return r.logOn(id).LocalStartOffset() >= 36 })
-		}
+		r.awaitEvicted()
 		r.powerOff(1, 2, 3)
 		r.start(1, 2, 3)
 		r.awaitISR(1, 2, 3)
