@@ -209,7 +209,7 @@ func (n *Node) openStorage(ctx context.Context) (err error) {
 		ReserveBytes: n.static.Ottla.DiskReserve, ScrubInterval: n.static.Ottla.ScrubInterval,
 		Default: defaults, Logs: n.static.Logs, HighWatermarkInterval: n.static.Replication.CheckpointInterval,
 		Producers: n.static.Producers, OnDirFailure: func(f storage.DirFailure) { n.failures <- f }, Metrics: &n.metrics,
-		InventoryMark: n.inventoryMark, OnRepair: n.repairs.Note, Replicated: n.replicated,
+		InventoryMark: n.inventoryMark, OnRepair: n.repairs.Note, Replicated: n.replicated, HasBucket: n.static.Bucket.URL != "",
 	})
 	if err != nil {
 		return err

@@ -42,6 +42,8 @@ type Options struct {
 
 	// MetadataDir is metadata.log.dir. An eviction also marks its meta.properties.
 	MetadataDir string
+	// HasBucket is true if ottla.bucket.url is set, so that logs may have evicted segments.
+	HasBucket bool
 	// InventoryMark is what the metadata folder had when the node started.
 	InventoryMark logfile.InventoryMark
 

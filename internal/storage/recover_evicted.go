@@ -30,6 +30,11 @@ func (r *recovery) checkNotEvicted() error {
 	if !d.hadEvicted || !saved || restarting || len(r.folder.Bases) == 0 || r.start >= slices.Min(r.folder.Bases) {
 		return nil
 	}
+	// A journal sets the mark too. Without a bucket the first segment is lost, not evicted, and missStart
+	// keeps the log start by the inventory. So the other segments stay in use.
+	if x := &r.expected; !d.manager.options.HasBucket && l.keepsDamage() && (x.Entry != nil || x.Outdated != nil) {
+		return nil
+	}
 	return &logfile.CorruptError{
 		File: filepath.Join(l.path, logfile.TierFile), Segment: -1, Offset: -1,
 		Reason: "it is missing, and the first records are not on disk: copy it from the original folder, " +
