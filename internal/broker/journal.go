@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"ottla/internal/controller"
-	"ottla/internal/datadir"
 	"ottla/internal/metadata"
 )
 
@@ -20,13 +19,13 @@ func (n *Node) lossReported(context.Context) error {
 	return nil
 }
 
-// replicated is storage.Options.Replicated. The quorum has not started yet, so it reads the node's own
-// copy of the metadata. That has each ISR on which this node has acknowledged records.
+// replicated is storage.Options.Replicated. The stored metadata has each ISR on which this node has
+// acknowledged records.
 func (n *Node) replicated() bool {
 	if n.static.Standalone() {
 		return false
 	}
-	img, err := datadir.ReadImage(n.static, datadir.Env{FS: n.env.FS, Now: n.env.Now})
+	img, err := n.readImage()
 	if err != nil {
 		n.env.Log.Warn("cannot tell whether other nodes have the records of the journal", "error", err)
 		return false

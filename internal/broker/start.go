@@ -172,6 +172,21 @@ func (n *Node) listen(context.Context) (err error) {
 	return nil
 }
 
+// readImage reads the node's own copy of the metadata, and fails if it is damaged. The logs open before the quorum starts.
+func (n *Node) readImage() (*metadata.Image, error) {
+	return datadir.ReadImage(n.static, datadir.Env{FS: n.env.FS, Now: n.env.Now})
+}
+
+// untiered is storage.Options.Untiered. In doubt a topic counts as tiered, which keeps its objects.
+func (n *Node) untiered(topic string) bool {
+	img, err := n.readImage()
+	if err != nil || img.TopicByName(topic) == nil {
+		return false
+	}
+	c, err := n.static.Topic(img.Configs(metadata.ResourceTopic, topic))
+	return err == nil && !c.Remote.Enable
+}
+
 // maxRefusal is how long a broker refuses clients while it recovers from a crash. By then they know
 // the new leaders. A longer time would fail three checks of the port, after which Kubernetes kills a pod.
 const maxRefusal = 15 * time.Second
@@ -209,7 +224,7 @@ func (n *Node) openStorage(ctx context.Context) (err error) {
 		ReserveBytes: n.static.Ottla.DiskReserve, ScrubInterval: n.static.Ottla.ScrubInterval,
 		Default: defaults, Logs: n.static.Logs, HighWatermarkInterval: n.static.Replication.CheckpointInterval,
 		Producers: n.static.Producers, OnDirFailure: func(f storage.DirFailure) { n.failures <- f }, Metrics: &n.metrics,
-		InventoryMark: n.inventoryMark, OnRepair: n.repairs.Note, Replicated: n.replicated, HasBucket: n.static.Bucket.URL != "",
+		InventoryMark: n.inventoryMark, OnRepair: n.repairs.Note, Replicated: n.replicated, Untiered: n.untiered,
 	})
 	if err != nil {
 		return err

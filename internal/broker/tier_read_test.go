@@ -307,6 +307,34 @@ func TestRecentTimesAreFoundWithoutTheBucket(t *testing.T) {
 	}, "remote.log.reader.threads=1")
 }
 
+// Evictions of other topics and the journal both mark the dir, but this topic has no tier file to lose.
+func TestUntieredLogWithoutItsFirstSegmentStaysInUse(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*tierRig){"stop": func(r *tierRig) { r.stop(1) }, "power loss": func(r *tierRig) { r.powerOff(1) }} {
+		t.Run(name, func(t *testing.T) {
+			withTiering(t, 1, func(t *testing.T, r *tierRig) {
+				r.evictTwelve()
+				r.to(1).mustCreate("plain", 1, "internal.segment.bytes", "1100")
+				for range 5 {
+					r.to(1).mustProduce("plain", 0, strings.Repeat("v", 400))
+				}
+				r.world(1).must(r.nodes[1].storage.Log("plain", 0).IncrementStartOffset(1))
+				elapse(2 * time.Minute) // for the checkpoints
+				end(r)
+				r.world(1).must(r.world(1).mem.Remove("/data/plain-0/00000000000000000000.log"))
+				r.start(1)
+				log := r.nodes[1].storage.Log("plain", 0)
+				if log == nil {
+					t.Fatal("the log is not open")
+				}
+				if d := log.Damaged(); log.StartOffset() != 1 || log.EndOffset() != 5 || len(d) != 1 || d[0].From != 1 || d[0].To != 2 {
+					t.Errorf("the log has the offsets %d to %d, with the damage %v", log.StartOffset(), log.EndOffset(), d)
+				}
+			})
+		})
+	}
+}
+
 func TestCopyWithoutTheTierFile(t *testing.T) {
 	t.Parallel()
 	const file = "/data/t-0/.ottla_tier"

@@ -42,8 +42,6 @@ type Options struct {
 
 	// MetadataDir is metadata.log.dir. An eviction also marks its meta.properties.
 	MetadataDir string
-	// HasBucket is true if ottla.bucket.url is set, so that logs may have evicted segments.
-	HasBucket bool
 	// InventoryMark is what the metadata folder had when the node started.
 	InventoryMark logfile.InventoryMark
 
@@ -109,6 +107,9 @@ type Options struct {
 	// Replicated tells whether other nodes have the committed records of all partitions of this one. The
 	// open asks that if a journal is missing or damaged. It may be nil.
 	Replicated func() bool
+	// Untiered tells whether a topic is known not to be tiered. The open asks that if a log lacks its
+	// first records. Several goroutines may call it at once. It may be nil.
+	Untiered func(topic string) bool
 	// OnRepair is told of each damaged file, and of what was done about it. It must not wait or call
 	// the Manager. If it is nil, that is only logged.
 	OnRepair func(file, what string)

@@ -204,7 +204,7 @@ func (r *recovery) snapshotAt() int64 {
 func (r *recovery) missStart() error {
 	l, begin := r.log, r.start
 	switch x := &r.expected; {
-	case !l.keepsDamage(), x.Entry == nil && x.Outdated == nil && r.point != afterCleanStop:
+	case !r.findsMissingStart():
 		return nil
 	case x.Entry != nil:
 		if !logfile.Covers(l.gaps, begin, l.segments[0].base) {
@@ -229,6 +229,11 @@ func (r *recovery) missStart() error {
 		r.missFrom(begin)
 	}
 	return nil
+}
+
+// findsMissingStart tells whether missStart has any evidence of where the log began.
+func (r *recovery) findsMissingStart() bool {
+	return r.log.keepsDamage() && (r.expected.Entry != nil || r.expected.Outdated != nil || r.point == afterCleanStop)
 }
 
 // missFrom adds the offsets from begin to the first segment as damage.

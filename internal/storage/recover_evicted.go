@@ -30,9 +30,9 @@ func (r *recovery) checkNotEvicted() error {
 	if !d.hadEvicted || !saved || restarting || len(r.folder.Bases) == 0 || r.start >= slices.Min(r.folder.Bases) {
 		return nil
 	}
-	// A journal sets the mark too. Without a bucket the first segment is lost, not evicted, and missStart
-	// keeps the log start by the inventory. So the other segments stay in use.
-	if x := &r.expected; !d.manager.options.HasBucket && l.keepsDamage() && (x.Entry != nil || x.Outdated != nil) {
+	// The journal and the evictions of other topics mark the dir too. A log that is not tiered has lost
+	// its first segment. missStart reports that as damage, so the other segments stay in use.
+	if untiered := d.manager.options.Untiered; untiered != nil && r.findsMissingStart() && untiered(l.tp.Topic) {
 		return nil
 	}
 	return &logfile.CorruptError{
