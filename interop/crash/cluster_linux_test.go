@@ -1,12 +1,14 @@
 package crash
 
 import (
+	"context"
 	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"ottla/interop/migration"
 	"ottla/interop/target"
@@ -17,6 +19,7 @@ type powerCluster struct {
 	*migration.Cluster
 	t      *testing.T
 	disks  map[*migration.Node]*target.Disk
+	frozen []*migration.Node
 	acked  map[position]string
 	cycles int
 }
@@ -31,6 +34,7 @@ func newPowerCluster(t *testing.T, o migration.Options) *powerCluster {
 	for i, n := range c.Nodes {
 		c.disks[n], n.LogDirs = disks[i], []string{filepath.Join(disks[i].Dir, "data")}
 		n.Set("log.dirs=" + n.LogDirs[0])
+		n.Set("ottla.write.buffer.bytes=8388608") // without a buffer, a frozen file system would block each append
 	}
 	return c
 }
@@ -51,7 +55,19 @@ func (c *powerCluster) cycle(paused, late *migration.Node) {
 	t.Cleanup(l.close)
 	c.cycles++
 	must(t, l.await(patient(t), 20_000))
-	c.losePower(paused, func() error { return l.await(patient(t), l.acks.Load()+3000) })
+	c.freeze(paused)
+	err = l.await(patient(t), l.acks.Load()+3000)
+	if late != nil {
+		// Only the late node can flush now. A record that is still acknowledged would be missing without it.
+		for _, n := range running {
+			c.freeze(n)
+		}
+		briefly, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		defer cancel()
+		_ = l.await(briefly, l.acks.Load()+3000) // a correct cluster lets this time out
+	}
+	c.losePower()
+	must(t, err)
 	l.stop()
 	c.restart(running...)
 	must(t, l.finish(patient(t)))
@@ -66,20 +82,24 @@ func (c *powerCluster) cycle(paused, late *migration.Node) {
 	}
 }
 
-// losePower stops all processes before it cuts the first disk, so that no node learns of another's end.
-func (c *powerCluster) losePower(paused *migration.Node, await func() error) {
-	if paused != nil {
-		must(c.t, target.Run("fsfreeze", "--freeze", c.disks[paused].Dir))
+// freeze lets the disk of a node take no writes until losePower. The node may be nil.
+func (c *powerCluster) freeze(n *migration.Node) {
+	if n != nil && !slices.Contains(c.frozen, n) {
+		must(c.t, target.Run("fsfreeze", "--freeze", c.disks[n].Dir))
+		c.frozen = append(c.frozen, n)
 	}
-	err := await()
+}
+
+// losePower stops all processes before it cuts the first disk, so that no node learns of another's end.
+func (c *powerCluster) losePower() {
 	for _, n := range c.Nodes {
 		n.Pause()
 	}
-	if paused != nil {
-		must(c.t, syscall.Kill(paused.PID(), syscall.SIGKILL)) // otherwise it could still flush
-		must(c.t, target.Run("fsfreeze", "--unfreeze", c.disks[paused].Dir))
+	for _, n := range c.frozen {
+		must(c.t, syscall.Kill(n.PID(), syscall.SIGKILL)) // otherwise it could still flush
+		must(c.t, target.Run("fsfreeze", "--unfreeze", c.disks[n].Dir))
 	}
-	must(c.t, err)
+	c.frozen = nil
 	for _, n := range c.Nodes {
 		must(c.t, c.disks[n].Cut(n.PID()))
 		n.Kill()
@@ -108,7 +128,7 @@ func (c *powerCluster) replace(n *migration.Node, program string) {
 func TestPowerLossOfThreeNodes(t *testing.T) {
 	c := newPowerCluster(t, migration.Options{Combined: 3})
 	c.Start(migration.Ottla, c.Nodes...)
-	c.createTopic("internal.segment.bytes", "150000")
+	c.createTopic("segment.bytes", "1073741824") // a roll would wait for a frozen file system, and stop the load
 	for cycle := range powerCycles(t) {
 		c.cycle(c.Nodes[cycle%3], c.Nodes[(cycle+1+cycle/3)%3])
 		for _, n := range c.Nodes {
