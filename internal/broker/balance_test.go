@@ -376,17 +376,23 @@ func TestBalancerWaitsWhileMuchIsAway(t *testing.T) {
 	})
 }
 
+// registerOtherRelease registers a broker that has only Kafka's features and these, and returns its epoch.
+func (c *cluster) registerOtherRelease(id int32, features ...kmsg.BrokerRegistrationRequestFeature) int64 {
+	active := c.nodes[c.active()]
+	register := kmsg.NewPtrBrokerRegistrationRequest()
+	register.BrokerID, register.ClusterID, register.LogDirs, register.Features = id, active.clusterID, [][16]byte{{0: 7}}, features
+	for _, f := range metadata.SupportedFeatures() {
+		register.Features = append(register.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
+	}
+	return active.controller.RegisterBroker(c.Context(), register).BrokerEpoch
+}
+
 func TestBalancerMovesNothingBesideAnotherRelease(t *testing.T) {
 	inBalanced(t, "full", func(t *testing.T, c balanced) {
 		c.start(4)
 		controller := c.nodes[c.active()].controller
-		register := kmsg.NewPtrBrokerRegistrationRequest()
-		register.BrokerID, register.ClusterID, register.LogDirs = 7, c.nodes[1].clusterID, [][16]byte{{0: 7}}
-		for _, f := range metadata.SupportedFeatures() {
-			register.Features = append(register.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
-		}
 		beat := kmsg.NewPtrBrokerHeartbeatRequest()
-		beat.BrokerID, beat.BrokerEpoch = 7, controller.RegisterBroker(t.Context(), register).BrokerEpoch
+		beat.BrokerID, beat.BrokerEpoch = 7, c.registerOtherRelease(7)
 		for range 10 {
 			beat.CurrentMetadataOffset = c.image().Offset
 			wantCode(t, "heartbeat", controller.BrokerHeartbeat(t.Context(), beat).ErrorCode, protocol.None)

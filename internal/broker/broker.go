@@ -130,8 +130,6 @@ type Node struct {
 	// the preceding clean shutdown, or -1.
 	incarnation   metadata.UUID
 	previousEpoch int64
-	// storedImage is the metadata that the last run has left. It is nil once the broker registers.
-	storedImage   *metadata.Image
 	epoch         int64 // the broker epoch, once registered
 	caughtUp      bool  // owned by publish
 	monitoredFrom int64 // the offset of the metadata when monitored was set

@@ -24,7 +24,6 @@ func (n *Node) refuseOldPeers(ctx context.Context) error {
 	if n.static.BrokerRole && n.hasPeers() {
 		img = datadir.StoredImage(n.env.FS, n.codecs, n.static)
 	}
-	n.storedImage = img
 	return n.checkReleases(ctx, img)
 }
 

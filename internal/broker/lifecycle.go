@@ -87,10 +87,9 @@ func (n *Node) register(ctx context.Context) error {
 		return nil
 	}
 	req := n.registration()
-	if n.previousEpoch < 0 && n.commitsByMajority(n.storedImage) {
+	if n.previousEpoch < 0 && n.hasMajorityFile() {
 		req.PreviousBrokerEpoch = controller.EpochAfterCrash
 	}
-	n.storedImage = nil
 	var giveUp time.Duration
 	return n.repeat(ctx, "register as a broker", func() (bool, error) {
 		if n.epoch = n.registeredEpoch(); n.epoch >= 0 { // the commit took longer than the request

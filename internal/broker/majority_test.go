@@ -77,3 +77,42 @@ func TestRecordSurvivesAPowerLossAndTheLossOfANode(t *testing.T) {
 		}, delayableFlushes)
 	}
 }
+
+func TestRecordSurvivesAPowerLossJustAfterTheRuleHasEnded(t *testing.T) {
+	t.Parallel()
+	for _, order := range [][]int32{{1, 2, 3}, {3, 2, 1}, {1, 3, 2}, {3, 1, 2}} {
+		for _, paused := range order[1:] {
+			onReplicas(t, allThree, func(_ *testing.T, r *replicaSet) {
+				r.write("a")
+				r.agree(allThree...)
+				time.Sleep(2 * majorityCheckInterval)
+				r.pauseDisk(paused)
+				r.write("b")
+				r.registerOtherRelease(7)
+				r.settle(allThree...)
+				r.powerOff(1, 2, 3, 9)
+				r.start(9)
+				for _, id := range order {
+					r.start(id)
+				}
+				r.write("c")
+				r.agree(allThree...)
+			}, delayableFlushes)
+		}
+	}
+}
+
+// Beside another release all replicas flush, so one of them is enough after a power loss.
+func TestCrashedReplicaIsTrustedSoonAfterTheRuleHasEnded(t *testing.T) {
+	t.Parallel()
+	onReplicas(t, allThree, func(_ *testing.T, r *replicaSet) {
+		r.write("a")
+		time.Sleep(2 * majorityCheckInterval)
+		r.registerOtherRelease(7)
+		time.Sleep(majorityOutlasts + 2*majorityCheckInterval)
+		r.powerOff(1, 2, 3, 9)
+		r.start(9, 1, 2)
+		r.write("b")
+		r.agree(1, 2)
+	})
+}

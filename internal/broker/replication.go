@@ -57,10 +57,6 @@ func (n *Node) comparesLogs(img *metadata.Image, p *metadata.Partition, uncleanE
 		(p.Incomplete() && !uncleanElections || controller.AlwaysCompare(img, n.voterIDs()))
 }
 
-func (n *Node) commitsByMajority(img *metadata.Image) bool {
-	return controller.CommitsByMajority(img, n.voterIDs())
-}
-
 // registeredEpoch is the broker epoch of this process in the metadata, -1 for none.
 func (n *Node) registeredEpoch() int64 {
 	if b := n.controller.Image().Broker(n.static.NodeID); b != nil && b.IncarnationID == n.incarnation {

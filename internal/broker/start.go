@@ -146,6 +146,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	n.background.Go(func() { n.reportPauses(running) })
 	n.background.Go(func() { n.retryInternalTopics(running) })
 	n.background.Go(func() { n.watchUpkeep(running) })
+	n.background.Go(func() { n.keepMajorityFile(running) })
 	return n, nil
 }
 

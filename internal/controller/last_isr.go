@@ -27,8 +27,8 @@ import (
 //
 // Package sim/majority searches a model of these rules.
 
-// EpochAfterCrash is the previous broker epoch of a broker that has crashed while CommitsByMajority was true. No
-// registration has it. So a controller that keeps no last ISR does not trust the broker's logs.
+// EpochAfterCrash is the previous broker epoch of a broker that has crashed while CommitsByMajority was true, or soon
+// after. No registration has it. So a controller that keeps no last ISR does not trust the broker's logs.
 const EpochAfterCrash = math.MaxInt64
 
 // CommitsByMajority tells whether all nodes follow these rules. Otherwise leaders wait for all flushes.
