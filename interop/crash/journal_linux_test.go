@@ -48,7 +48,11 @@ func writeWideRounds(t *testing.T, addr string, rounds int, partitions int32, pa
 			t.Fatal(err)
 		}
 		for _, r := range records {
-			acked[position{r.Partition, r.Offset}] = string(r.Value)
+			at := position{r.Partition, r.Offset}
+			if lost, used := acked[at]; used {
+				t.Fatalf("%v was acknowledged for %q, and now again", at, lost)
+			}
+			acked[at] = string(r.Value)
 		}
 	}
 }
@@ -111,13 +115,14 @@ func TestPowerLossOfGrowingJournal(t *testing.T) {
 }
 
 // TestKafkaBesideJournal: Kafka refuses the folder of an Ottla that was killed with a journal. If an operator
-// removes the mark, it finds all records. It writes more and is killed, too. The outdated journal then does no harm.
+// removes the mark, it finds all records, because Ottla had no write buffer. It writes more and is killed, too.
+// The outdated journal then does no harm.
 func TestKafkaBesideJournal(t *testing.T) {
 	kafka := target.Start(t, target.Options{Kind: target.Kafka, Set: []string{"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500"}})
 	if err := kafka.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	ottla, err := target.TakeOver(t, kafka, smallJournal)
+	ottla, err := target.TakeOver(t, kafka, smallJournal, "ottla.write.buffer.bytes=0")
 	if err != nil {
 		t.Fatal(err)
 	}
