@@ -22,6 +22,7 @@ type powerCluster struct {
 	frozen []*migration.Node
 	acked  map[position]string
 	cycles int
+	plain  int // how many of the two producers do not retry
 }
 
 func newPowerCluster(t *testing.T, o migration.Options) *powerCluster {
@@ -50,7 +51,7 @@ func (c *powerCluster) createTopic(key, value string) {
 func (c *powerCluster) cycle(paused, late *migration.Node) {
 	t, running := c.t, slices.DeleteFunc(slices.Clone(c.Nodes), func(n *migration.Node) bool { return n == late })
 	addr := running[len(running)-1].Addr
-	l, err := startLoad(t.Context(), loadOptions{addr: addr, topic: "power", partitions: powerPartitions, first: 1 + 2*c.cycles, idempotent: 2})
+	l, err := startLoad(t.Context(), loadOptions{addr: addr, topic: "power", partitions: powerPartitions, first: 1 + 2*c.cycles, idempotent: 2 - c.plain, plain: c.plain})
 	must(t, err)
 	t.Cleanup(l.close)
 	c.cycles++
@@ -158,6 +159,7 @@ func TestPowerLossDuringARoll(t *testing.T) {
 // Kafka's replicas flush here. Otherwise its controller could elect one that has lost records.
 func TestPowerLossDuringAMigration(t *testing.T) {
 	c := newPowerCluster(t, migration.Options{Controllers: 1, Brokers: 3})
+	c.plain = 2 // after a crash, Kafka can refuse the retry of a batch that it has, and the client then writes it again
 	c.Format(c.Nodes...)
 	c.Start(migration.Kafka, c.Nodes...)
 	c.createTopic("flush.messages", "1")
