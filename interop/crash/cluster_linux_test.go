@@ -22,7 +22,8 @@ type powerCluster struct {
 	frozen []*migration.Node
 	acked  map[position]string
 	cycles int
-	plain  int // how many of the two producers do not retry
+	loads  int
+	plain  int // how many producers do not retry after the power loss
 }
 
 func newPowerCluster(t *testing.T, o migration.Options) *powerCluster {
@@ -51,13 +52,11 @@ func (c *powerCluster) createTopic(key, value string) {
 func (c *powerCluster) cycle(paused, late *migration.Node) {
 	t, running := c.t, slices.DeleteFunc(slices.Clone(c.Nodes), func(n *migration.Node) bool { return n == late })
 	addr := running[len(running)-1].Addr
-	l, err := startLoad(t.Context(), loadOptions{addr: addr, topic: "power", partitions: powerPartitions, first: 1 + 2*c.cycles, idempotent: 2 - c.plain, plain: c.plain})
-	must(t, err)
-	t.Cleanup(l.close)
+	l := c.startLoad(addr, c.plain)
 	c.cycles++
 	must(t, l.await(patient(t), 20_000))
 	c.freeze(paused)
-	err = l.await(patient(t), l.acks.Load()+3000)
+	err := l.await(patient(t), l.acks.Load()+3000)
 	if late != nil {
 		// Only the late node can flush now. A record that is still acknowledged would be missing without it.
 		for _, n := range running {
@@ -71,8 +70,10 @@ func (c *powerCluster) cycle(paused, late *migration.Node) {
 	must(t, err)
 	l.stop()
 	c.restart(running...)
-	must(t, l.finish(patient(t)))
-	maps.Copy(c.acked, l.acked)
+	c.finish(l)
+	l = c.startLoad(addr, 0) // only a commit in each partition shows that its high watermark is back
+	must(t, l.await(patient(t), 100))
+	c.finish(l)
 	report(t, addr, "power", c.acked)
 	if late != nil {
 		c.restart(late)
@@ -81,6 +82,20 @@ func (c *powerCluster) cycle(paused, late *migration.Node) {
 	if t.Failed() {
 		t.Fatalf("in cycle %d", c.cycles)
 	}
+}
+
+// startLoad starts two producers, of which so many do not retry.
+func (c *powerCluster) startLoad(addr string, plain int) *load {
+	l, err := startLoad(c.t.Context(), loadOptions{addr: addr, topic: "power", partitions: powerPartitions, first: 1 + 2*c.loads, idempotent: 2 - plain, plain: plain})
+	must(c.t, err)
+	c.t.Cleanup(l.close)
+	c.loads++
+	return l
+}
+
+func (c *powerCluster) finish(l *load) {
+	must(c.t, l.finish(patient(c.t)))
+	maps.Copy(c.acked, l.acked)
 }
 
 // freeze lets the disk of a node take no writes until losePower. The node may be nil.

@@ -1,6 +1,7 @@
 package crash
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -17,7 +18,7 @@ func readAll(ctx context.Context, addr, topic string) ([]*kgo.Record, error) {
 	}
 	defer cl.Close()
 	ends, err := kadm.NewClient(cl).ListEndOffsets(ctx, topic)
-	if err != nil {
+	if err := cmp.Or(err, ends.Error()); err != nil {
 		return nil, err
 	}
 	missing := int64(0)
