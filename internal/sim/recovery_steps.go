@@ -159,6 +159,8 @@ func (m *machine) maySuffer(name string, fault damage.Fault, c damage.Change, fi
 	case path.Dir(name) == metadataDir && !m.hasSpareMetadata():
 		return logfile.InventoryMarkID(base) != 0 && fault == damage.Delete ||
 			path.Ext(name) == logfile.LogSuffix && fault == damage.Flip && !m.hurt[path.Base(metadataDir)] && belowSnapshot(name, c, files)
+	case base == logfile.MetaPropertiesFile: // one that the operator has just written has no copy yet
+		return files[path.Join(path.Dir(name), logfile.MetaCopyFile)] != nil
 	case base == logfile.JournalFile, base == logfile.PartitionMetadataFile, base == logfile.ExpiryFile:
 		return !slices.ContainsFunc(m.ledger, func(t *topicLedger) bool { return slices.Equal(t.replicas, []int32{m.id}) })
 	}
