@@ -28,7 +28,7 @@ func TestCloudSelection(t *testing.T) {
 		"-cases roll|burst -rate 0,10":              "1n-burst-10 3n-burst-10 3n-roll-max 3n-roll-10",
 		"-cases perf-test|waits -nodes 1 -rate 5":   "1n-perf-test-1p 1n-perf-test-6p",
 		"-cases perf-test|waits -nodes 3":           "3n-waits-idle-3000 3n-waits-busy-3000 3n-waits-idle-150 3n-waits-busy-150",
-		"-cases omb":                                "3n-omb-4-16 3n-omb-50-16 3n-omb-50-keys-16 3n-omb-drain-16 3n-omb-retention-16",
+		"-cases omb":                                "3n-omb-4-16 3n-omb-50-16 3n-omb-50-keys-16 3n-omb-drain-16 3n-omb-retention-16 3n-omb-pauses-16",
 		"-cases catch-up":                           "3n-catch-up-10",
 		"-cases ext4 -nodes 3":                      "3n-ext4-1000p-10 3n-ext4-backlog-4m-10",
 		"-cases n-1000p -nodes 1 -rate 60,0,20":     "1n-1000p-max 1n-1000p-20 1n-1000p-60",
