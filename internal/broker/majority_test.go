@@ -78,6 +78,13 @@ func TestRecordSurvivesAPowerLossAndTheLossOfANode(t *testing.T) {
 	}
 }
 
+func (r *replicaSet) awaitMajorityFiles(exist bool) {
+	r.Helper()
+	for _, id := range allThree {
+		r.await(fmt.Sprint(majorityFile, " of broker ", id), func() bool { return r.nodes[id].hasMajorityFile() == exist })
+	}
+}
+
 func TestRecordSurvivesAPowerLossJustAfterTheRuleHasEnded(t *testing.T) {
 	t.Parallel()
 	for _, order := range [][]int32{{1, 2, 3}, {3, 2, 1}, {1, 3, 2}, {3, 1, 2}} {
@@ -85,7 +92,7 @@ func TestRecordSurvivesAPowerLossJustAfterTheRuleHasEnded(t *testing.T) {
 			onReplicas(t, allThree, func(_ *testing.T, r *replicaSet) {
 				r.write("a")
 				r.agree(allThree...)
-				time.Sleep(2 * majorityCheckInterval)
+				r.awaitMajorityFiles(true)
 				r.pauseDisk(paused)
 				r.write("b")
 				r.registerOtherRelease(7)
@@ -107,9 +114,9 @@ func TestCrashedReplicaIsTrustedSoonAfterTheRuleHasEnded(t *testing.T) {
 	t.Parallel()
 	onReplicas(t, allThree, func(_ *testing.T, r *replicaSet) {
 		r.write("a")
-		time.Sleep(2 * majorityCheckInterval)
+		r.awaitMajorityFiles(true)
 		r.registerOtherRelease(7)
-		time.Sleep(majorityOutlasts + 2*majorityCheckInterval)
+		r.awaitMajorityFiles(false)
 		r.powerOff(1, 2, 3, 9)
 		r.start(9, 1, 2)
 		r.write("b")
