@@ -376,11 +376,11 @@ func TestBalancerWaitsWhileMuchIsAway(t *testing.T) {
 	})
 }
 
-// registerOtherRelease registers a broker that has only Kafka's features and these, and returns its epoch.
-func (c *cluster) registerOtherRelease(id int32, features ...kmsg.BrokerRegistrationRequestFeature) int64 {
+// registerOtherRelease registers a broker that has only Kafka's features, and returns its epoch.
+func (c *cluster) registerOtherRelease(id int32) int64 {
 	active := c.nodes[c.active()]
 	register := kmsg.NewPtrBrokerRegistrationRequest()
-	register.BrokerID, register.ClusterID, register.LogDirs, register.Features = id, active.clusterID, [][16]byte{{0: 7}}, features
+	register.BrokerID, register.ClusterID, register.LogDirs = id, active.clusterID, [][16]byte{{0: 7}}
 	for _, f := range metadata.SupportedFeatures() {
 		register.Features = append(register.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}

@@ -2,6 +2,8 @@ package broker
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"path/filepath"
 	"time"
 
@@ -11,17 +13,19 @@ import (
 	"ottla/internal/xsync"
 )
 
-// majorityFile exists while a crash can cost this broker records that the flushes of other replicas have committed.
-// The broker then says so when it registers, because a controller that does not follow that rule would trust its logs.
+// While the flushes of a majority commit a record (replica/majority.go), a broker that crashes can lose committed
+// records. That rule ends when a node of Kafka or of the previous release registers, and the controller then trusts the
+// logs of a crashed broker again. majorityFile exists until that trust is justified. A broker that finds it after a
+// crash registers with controller.EpochAfterCrash.
 //
-// Rejected: asking the stored metadata whether the rule holds. The record that ends the rule can reach the disk before
-// the last records that the rule has committed.
+// Rejected: asking the stored metadata whether the rule holds. The registration that ends the rule can reach the disk
+// before the last committed records do.
 const majorityFile = ".ottla_majority"
 
 const (
 	majorityCheckInterval = time.Second
-	// majorityOutlasts is how long the file outlasts the rule. A broker that takes longer to learn of the change, or to
-	// flush, has been demoted by then.
+	// majorityOutlasts is how long the file stays after the rule has ended. In that time the leaders learn of the end, and
+	// this broker flushes. It is three times as long as a write may hang before its broker is fenced.
 	majorityOutlasts = 30 * time.Second
 )
 
@@ -34,10 +38,10 @@ func (n *Node) majorityPath() string { return filepath.Join(n.static.MetadataLog
 // hasMajorityFile is true in doubt.
 func (n *Node) hasMajorityFile() bool {
 	_, err := n.env.FS.Stat(n.majorityPath())
-	return err == nil || vfs.IgnoreNotExist(err) != nil
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// keepMajorityFile follows the registration. After a failure the next turn tries again.
+// keepMajorityFile must start after the registration, which reads the file that the last run has left.
 func (n *Node) keepMajorityFile(ctx context.Context) {
 	if !n.static.BrokerRole || !n.hasPeers() {
 		return
@@ -48,9 +52,15 @@ func (n *Node) keepMajorityFile(ctx context.Context) {
 		if n.commitsByMajority(n.controller.Image()) {
 			until = now + majorityOutlasts
 		}
-		if wanted := now < until; wanted != exists && n.setMajorityFile(wanted) == nil {
-			exists = wanted
+		wanted := now < until
+		if wanted == exists {
+			continue
 		}
+		if err := n.setMajorityFile(wanted); err != nil {
+			n.env.Log.Warn("cannot note whether a crash could lose committed records; trying again", "error", err, "remedy", "check the disk of the metadata log dir")
+			continue
+		}
+		exists = wanted
 	}
 }
 

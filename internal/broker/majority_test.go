@@ -109,14 +109,18 @@ func TestRecordSurvivesAPowerLossJustAfterTheRuleHasEnded(t *testing.T) {
 	}
 }
 
-// Beside another release all replicas flush, so one of them is enough after a power loss.
+// Beside another release all replicas flush, so no election needs all of them after a power loss.
 func TestCrashedReplicaIsTrustedSoonAfterTheRuleHasEnded(t *testing.T) {
 	t.Parallel()
 	onReplicas(t, allThree, func(_ *testing.T, r *replicaSet) {
 		r.write("a")
 		r.awaitMajorityFiles(true)
 		r.registerOtherRelease(7)
+		ended := time.Now()
 		r.awaitMajorityFiles(false)
+		if stayed := time.Since(ended); stayed < 10*pause {
+			r.Errorf("the files are gone after %v, when a write may still hang", stayed)
+		}
 		r.powerOff(1, 2, 3, 9)
 		r.start(9, 1, 2)
 		r.write("b")
