@@ -50,7 +50,7 @@ func writeWideRounds(t *testing.T, addr string, rounds int, partitions int32, pa
 		for _, r := range records {
 			at := position{r.Partition, r.Offset}
 			if lost, used := acked[at]; used {
-				t.Fatalf("%v was acknowledged for %q, and now again", at, lost)
+				t.Fatalf("%v is used again, so the acknowledged record %q is lost", at, lost)
 			}
 			acked[at] = string(r.Value)
 		}

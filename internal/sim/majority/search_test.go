@@ -119,7 +119,7 @@ func TestNoOrderLosesARecord(t *testing.T) {
 		{replicas: 3, minISR: 2, writes: 1, epochs: 3, lostDisks: 1, moves: 1},
 		{replicas: 5, minISR: 3, writes: 1, epochs: 2, lostDisks: 2},
 	}
-	if os.Getenv("OTTLA_TEST") == "full" { // these take a quarter of an hour
+	if os.Getenv("OTTLA_TEST") == "full" { // these take many minutes
 		models = append(models,
 			model{replicas: 3, minISR: 2, writes: 3, epochs: 4, lostDisks: 2},
 			model{replicas: 3, minISR: 2, writes: 2, epochs: 3, lostDisks: 1, moves: 1},
